@@ -42,7 +42,7 @@ async function extraCpu(round: (isOn: boolean) => Promise<number>): Promise<numb
 }
 
 async function actorCost(althing: Althing): Promise<number> {
-  const { prototype } = (await import('../../src/blocks/actors/hosting/scheduler.ts')).Scheduler
+  const { prototype } = (await import('../../src/blocks/actors/activation/scheduler.ts')).Scheduler
   const tryEnter = Reflect.get(prototype, 'tryEnter')
   let isAdmitting = true
   // Actors have no option for this.

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { putJson } from '../../core/block/key-operations.ts'
 import { type App, overriding, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import { open } from '../../index.ts'
@@ -93,4 +94,20 @@ test('a host can commit more writes in a few seconds than one lease holds receip
   await counters.host()
   for (let left = 10_100; left > 0; left--) await counters.call('a', 'add')
   expect(await counters.call('a', 'get')).toBe(10_100)
+})
+
+test('a host starts with the same reads, however many actors are stored', async () => {
+  const costAt = (groups: number) =>
+    simulate(async (plain) => {
+      const families = ['data', 'ids', 'timers', 'dead', 'due'].map(
+        (each) => `/althing/actors/counters/${each}/0/z`,
+      )
+      for (const prefix of ['/actors/counters/count/', ...families])
+        for (const group of idsOf(groups))
+          await plain.store.txn({ then: idsOf(20).map((id) => putJson(prefix + group + id, 1)) })
+      const { app, measure } = metered(plain, /^(?!.*\/live\/)/)
+      return await measure(() => hostScripted(app).then(() => sleep(app.world, 5_000)))
+    })
+  const [few, many] = [await costAt(1), await costAt(100)]
+  expect([many.keysInRange, many.bytes]).toEqual([few.keysInRange, few.bytes])
 })

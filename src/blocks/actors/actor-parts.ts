@@ -1,11 +1,11 @@
 import type { AsyncContext } from '../../core/base/async-context.ts'
+import type { OpenHome } from '../../core/block/operation.ts'
 import type { Store } from '../../core/contracts/store.ts'
-import type { Operation } from '../../core/contracts/tracing.ts'
+import { beginOperation, type Operation } from '../../core/contracts/tracing.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import type { TopicService } from '../topics/topic-service.ts'
 import type { ActorKind } from './actor-kind.ts'
-import type { OpenHome } from '../../core/block/operation.ts'
 
 /** What callers and hosts of one kind are made of. */
 export interface ActorParts {
@@ -26,6 +26,8 @@ export interface ActorParts {
 export interface Request {
   /** A caller in this process still waits, and gets what the method throws with its stack. */
   readonly isAwaitedHere?: boolean
+  /** Its answer can be lost on the way. */
+  readonly isRemote?: boolean
   /** Names the calling process. A tell has none. */
   readonly caller?: string | undefined
   readonly id: string
@@ -33,14 +35,15 @@ export interface Request {
   readonly input: unknown
   /** The user's key. */
   readonly key: string | undefined
+  readonly keepsKey?: boolean
   /** An earlier attempt may have had its effect. */
   readonly isRepeat: boolean
   /** Monotonic. The method does not start after it. */
   readonly deadlineMs: number
   /** For a tell: its key in the store, which is deleted with the method's changes. */
   readonly mailKey?: string
-  /** Whether `mailKey` stays for another attempt after the method has thrown this. */
-  isRetried?(error: unknown): boolean
+  /** For a tell or timer: the request that records this failure, and runs next. Without one, it is retried. */
+  readonly afterFailure?: ((error: unknown, isStopped: boolean) => Request | undefined) | undefined
   /** For a tell: how many tells in a row have carried its trace. */
   readonly hops?: number | undefined
   /** Its span, if the caller is traced. */
@@ -59,12 +62,6 @@ export interface Request {
   refuse(error: unknown): void
   /** The actor is not here any more, or not yet. */
   again(mayBeStored: boolean): void
-}
-
-/** Takes the calls for the partitions of one lease. */
-export interface Receiver {
-  readonly id: string
-  receive(request: Request, partition: number, token: number): void
 }
 
 export const actorLimits = {
@@ -91,7 +88,8 @@ export const builtIn = {
   cancel: '\bcancel',
   destroy: '\bdestroy',
   fireTimer: '\btimer',
-  timerFailed: '\btimerFailed',
+  recordFailure: '\brecordFailure',
+  probe: '\bprobe',
   redo: '\bredo',
   skipTime: '\bskipTime',
 } as const
@@ -99,6 +97,30 @@ export const builtIn = {
 /** A method's name for messages. */
 export function shownMethod(method: string): string {
   return method.replace('\b', '')
+}
+
+/** Like `traceOperation`, but the work's promise keeps a single handler, so that `CallGraph` can see who awaits it. */
+export function traceInChain(span: Parameters<typeof beginOperation>[0], work: () => unknown): unknown {
+  const operation = beginOperation(span)
+  if (operation === undefined) return work()
+  let chained: Promise<unknown> | undefined
+  const succeeded = (value: unknown): unknown => {
+    operation.end('succeeded')
+    return value
+  }
+  const failed = (error: unknown): never => {
+    operation.end('failed', error)
+    // As there, the span counts as a handler of the rejection.
+    chained?.catch(() => {})
+    throw error
+  }
+  try {
+    const result = operation.run(work)
+    if (result instanceof Promise) chained = result.then(succeeded, failed)
+    return chained ?? succeeded(result)
+  } catch (error) {
+    return failed(error)
+  }
 }
 
 /** Begins the generated key of a call that may outlast its receipt. Hosts of 0.2 take it for a saga's key, and keep it. */

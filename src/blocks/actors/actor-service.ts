@@ -9,12 +9,12 @@ import { lateModule } from '../../core/base/late-module.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
-import { currentOperation, isTraced, traceMethods, traceOperation } from '../../core/contracts/tracing.ts'
+import { currentOperation, isTraced, traceMethods } from '../../core/contracts/tracing.ts'
 import { assertGuarantees, type Requirements } from '../../core/block/guarantees.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import type { TopicService } from '../topics/topic-service.ts'
 import { ActorKind, type AnyOptions, kindsOfHandles } from './actor-kind.ts'
-import { type ActorParts, builtIn } from './actor-parts.ts'
+import { type ActorParts, builtIn, traceInChain } from './actor-parts.ts'
 import type {
   ActorCallOptions,
   ActorHomesOptions,
@@ -159,9 +159,9 @@ class OpenActors {
   ): Promise<unknown> => {
     if (!isTraced() || currentOperation() === undefined) return this.#call(id, method, input, options)
     const attributes = { 'althing.actor.id': id, 'althing.actor.method': method }
-    return traceOperation({ name: 'althing.actors.call', subject: this.name, attributes }, () =>
+    return traceInChain({ name: 'althing.actors.call', subject: this.name, attributes }, () =>
       this.#call(id, method, input, options),
-    )
+    ) as Promise<unknown>
   }
 
   async tell(id: string, method: string, input?: unknown, options?: ActorTellOptions): Promise<void> {

@@ -229,6 +229,8 @@ export interface ActorCallOptions {
    * changes nothing. Default: a new key for each call.
    */
   readonly key?: string
+  /** Remembers `key` for `keepKeysFor`, or one day, even if the type would keep it only a minute. Default false. */
+  readonly keepKey?: boolean
   /**
    * How long to wait for the result, in milliseconds. Default 15,000, plus the actor type's `timeout` if it
    * sets one. At most 60,000 or ten times that `timeout`, whichever is more.

@@ -24,22 +24,25 @@ export interface Failure extends Pick<Summary, 'actor' | 'type' | 'target' | 'at
 
 /** The keys and values of a new dead letter. `order` is the end of its key in its tray. */
 export function deadLetterEntries(
-  { kind, world }: ActorParts,
+  { kind, world }: Pick<ActorParts, 'kind' | 'world'>,
   partition: number,
   order: string,
   record: Uint8Array,
-  failure: Failure,
+  { actor, type, target, input, attempts, error, tray }: Failure,
 ): [string, Uint8Array][] {
   const summary: Summary = {
-    ...failure,
-    target: shownMethod(failure.target),
-    input: exactJson(failure.input).slice(0, 200),
-    error: errorText(failure.error).slice(0, 1_000),
+    actor,
+    type,
+    tray,
+    attempts,
+    target: shownMethod(target),
+    input: exactJson(input).slice(0, 200),
+    error: errorText(error).slice(0, 1_000),
     atMs: Math.floor(world.clock.wallMs()),
   }
   return [
-    [kind.keys.of('dead', partition, `${failure.actor}\t${order}`), jsonBytes(summary)],
-    [kind.keys.data(partition, failure.actor, `dead\t${order}`), record],
+    [kind.keys.of('dead', partition, `${actor}\t${order}`), jsonBytes(summary)],
+    [kind.keys.data(partition, actor, `dead\t${order}`), record],
   ]
 }
 

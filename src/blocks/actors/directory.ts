@@ -1,13 +1,14 @@
 import { prefixRange, textFromByteString } from '../../core/base/bytes.ts'
 import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
+import { insist } from '../../core/block/insist.ts'
+import { followRange } from '../../core/block/range-follower.ts'
+import { byCreation } from '../../core/block/range-pages.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, KeyValue, LeaseId } from '../../core/contracts/store.ts'
-import { insist } from '../../core/block/insist.ts'
-import { byCreation } from '../../core/block/range-pages.ts'
-import { followRange } from '../../core/block/range-follower.ts'
 import type { ActorKeys, HostRecord, KindRecord, OwnerRecord, SchemaRecord } from './actor-keys.ts'
 import type { ActorParts } from './actor-parts.ts'
 import { homesIn, type HomesRecord } from './homes/home-map.ts'
+import { isLegacyHost } from './legacy/older-peers.ts'
 
 export interface LiveHost extends HostRecord {
   readonly id: string
@@ -36,10 +37,6 @@ export interface View {
   readonly ownerKeys?: readonly (KeyValue | undefined)[]
   readonly hasMover?: boolean
   readonly hasRelays?: boolean
-}
-
-export function hasLegacyHost({ hosts }: Pick<View, 'hosts'>): boolean {
-  return hosts.some(({ methods }) => methods === undefined)
 }
 
 const defaultPartitions = 64
@@ -88,7 +85,7 @@ export function viewOf(keys: ActorKeys, partitions: number, kvs: readonly KeyVal
   const homes = homesIn(byKey.get(keys.homes))
   // Hosts of 0.1 and 0.2 cannot claim the partitions of a spread type, so they get no share.
   const listed = [...hosts.values()].flatMap((host) => {
-    if (homes === undefined || host.methods !== undefined) return host
+    if (homes === undefined || !isLegacyHost(host)) return host
     return owners.some((owner) => owner?.host === host) ? { ...host, isLeaving: true } : []
   })
   const [hasMover, hasRelays] = [byKey.has(keys.mover), byKey.has(keys.relays)]

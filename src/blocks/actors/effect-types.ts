@@ -1,4 +1,5 @@
 import type { Duration } from '../../core/base/duration.ts'
+import type { BackoffOption } from '../../core/retries/retry-policy.ts'
 
 /** A queue that actors can add jobs to. Pass the result of `queues.open`. */
 export interface ActorQueue<Data> {
@@ -49,11 +50,11 @@ export interface ActorMessageSettings {
 export interface ActorRetryPolicy {
   /** The maximum number of attempts. Default 10. A method that exceeds its `timeout` gets at most 3. */
   readonly attempts?: number | undefined
-  /** The delay before the first retry. It doubles each time, up to five minutes. Default `'1s'`. */
-  readonly backoff?: Duration | undefined
+  /** The delay between attempts doubles from `first` (default `'1s'`) to `max` (`'5m'`). A duration sets `first`. */
+  readonly backoff?: Duration | BackoffOption | undefined
   /**
-   * Also retries a tell whose method throws. If false, the error is logged and the tell is discarded, unless
-   * it comes from `retryAfter` or `reject`. Timers are always retried. Default: true if the actor type sets
+   * Also retries a tell whose method throws. If false, the tell becomes a dead letter at once, unless the
+   * error comes from `retryAfter`. Timers are always retried. Default: true if the actor type sets
    * `retry` or `timeout`.
    */
   readonly onThrow?: boolean | undefined

@@ -7,7 +7,7 @@
 import type { Connection, ConnectOptions, PeerKey, World } from '../../core/contracts/world.ts'
 import { peerKeyOf } from '../../core/peers/peer-key.ts'
 import type { HostRecord } from './actor-keys.ts'
-import { legacyGreet, legacyReceive } from './legacy-handshake.ts'
+import { legacyGreet, legacyReceive } from './legacy/legacy-handshake.ts'
 import type { ReadHello, ReadWelcome } from './wire.ts'
 
 const version = 2

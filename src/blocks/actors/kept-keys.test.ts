@@ -49,3 +49,16 @@ test('other keys cost no record of their own', () =>
     expect(await keysUnder(app.store, results)).toEqual([])
     expect(() => openCounters(app, { keepKeysFor: 'long' })).toThrow('keepKeysFor')
   }))
+
+test('keepKey keeps any key, for local and remote callers', () =>
+  simulate(async (app) => {
+    const [local, remote] = [openCounters(app), openCounters(app)]
+    await local.host()
+    const add = async () => [
+      await local.call('ada', 'add', 1, { key: 'a', keepKey: true }),
+      await remote.call('ada', 'add', 1, { key: 'b', keepKey: true }),
+    ]
+    await add()
+    await sleep(app.world, 120_000)
+    expect(await add()).toEqual([1, 2])
+  }))

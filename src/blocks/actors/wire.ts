@@ -1,11 +1,11 @@
 // How calls travel after the handshake: JSON arrays of requests and of replies. An empty array is a ping, and its answer.
-import { isError } from '../../core/base/any-realm.ts'
 import { overloaded } from '../../core/admission/overloaded.ts'
 import { NodeAesGcm } from '../../core/base/aes-gcm.ts'
+import { isError } from '../../core/base/any-realm.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { parseExactJson } from '../../core/base/exact-json.ts'
-import { type ErrorJson, errorFromJson, isAlthingError, refusal } from '../../core/contracts/errors.ts'
-import { valueJson, resultJson } from '../../core/contracts/values.ts'
+import { errorFromJson, type ErrorJson, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { resultJson, valueJson } from '../../core/contracts/values.ts'
 import type { Connection, Timers } from '../../core/contracts/world.ts'
 import { actorLimits } from './actor-parts.ts'
 
@@ -30,11 +30,13 @@ export type WireRequest = readonly [
   id: string,
   method: string,
   key: string | 0,
-  isRepeat: 0 | 1,
+  flags: number,
   leftMs: number,
   traceparent: string | 0,
   input?: unknown,
 ]
+
+export const requestFlags = { isRepeat: 1, keepsKey: 2 } as const
 
 export const answers = { succeeded: 0, failed: 1, refused: 2, again: 3, mayBeStored: 4 } as const
 

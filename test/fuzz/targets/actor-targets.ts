@@ -1,6 +1,6 @@
 import { isRequest } from '../../../src/blocks/actors/hosting/host-port.ts'
-import { fingerprintOf, readSummary } from '../../../src/blocks/actors/hosting/receipt-summary.ts'
-import { readRecord, receiptLine, Receipts } from '../../../src/blocks/actors/hosting/receipts.ts'
+import { fingerprintOf, readSummary } from '../../../src/blocks/actors/receipts/receipt-summary.ts'
+import { readRecord, receiptLine, Receipts } from '../../../src/blocks/actors/receipts/receipts.ts'
 import { Channel, errorJson, errorOfWire } from '../../../src/blocks/actors/wire.ts'
 import { refusal } from '../../../src/core/contracts/errors.ts'
 import type { FuzzTarget } from '../fuzz-target.ts'

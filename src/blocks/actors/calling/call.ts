@@ -2,18 +2,11 @@ import { captureContext } from '../../../core/base/async-context.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { isAlthingError, withOutcome } from '../../../core/contracts/errors.ts'
 import { currentOperation } from '../../../core/contracts/tracing.ts'
-import type { Clock } from '../../../core/contracts/world.ts'
 import type { Request } from '../actor-parts.ts'
+import type { ActorCallOptions } from '../actor-types.ts'
+import { isMissingMethod } from '../legacy/older-peers.ts'
 import { copyOf, errorJson, errorOfWire } from '../wire.ts'
-
-export interface CallOwner {
-  readonly name: string
-  readonly clock: Clock
-  /** Some host has this method, so a rolling deploy will bring it to every actor. */
-  isDeploying(method: string): boolean
-  park(call: Call): void
-  forget(call: Call): void
-}
+import type { Caller } from './caller.ts'
 
 /** One call, over all its attempts. A call that is answered at once needs no clock, no timer and only a settled promise. */
 export class Call implements Request {
@@ -22,6 +15,7 @@ export class Call implements Request {
   readonly method: string
   readonly input: unknown
   readonly key: string | undefined
+  options: ActorCallOptions | undefined
   readonly operation = currentOperation()
   /** The method runs in its own caller's context, whichever call came before it. */
   readonly around = captureContext()
@@ -34,15 +28,16 @@ export class Call implements Request {
   isOver = false
   /** Undoes what listens to the caller's signal. */
   unlisten: (() => void) | undefined
-  readonly #owner: CallOwner
+  readonly #owner: Caller
   #deadlineMs: number | undefined
   #scheduler: { readonly isPaused: boolean } | undefined
+  #inspectedAgeMs = 0
   #settled: Promise<unknown> | undefined
   #resolve: ((result: unknown) => void) | undefined
   #reject: ((error: unknown) => void) | undefined
 
   constructor(
-    owner: CallOwner,
+    owner: Caller,
     number: number,
     id: string,
     method: string,
@@ -57,7 +52,7 @@ export class Call implements Request {
     this.key = key
   }
 
-  /** Asked for once, after the first attempt has started. */
+  /** Asked for after the first attempt has started. */
   promise(): Promise<unknown> {
     return (
       this.#settled ??
@@ -68,8 +63,28 @@ export class Call implements Request {
     )
   }
 
+  /** Runs `look` where the async stack trace shows who awaits this call: at `minAgeMs`, and whenever its age has doubled. */
+  inspect(minAgeMs: number, nowMs: number, look: () => void): void {
+    const ageMs = nowMs - this.deadlineMs + this.timeoutMs
+    if (ageMs <= Math.max(minAgeMs, 2 * this.#inspectedAgeMs)) return
+    this.#inspectedAgeMs = ageMs
+    const resolve = this.#resolve
+    const answer = this.promise()
+    const lookThenAnswer = async (): Promise<unknown> => {
+      // The caller's promise takes one microtask to start following this one.
+      await Promise.resolve().then()
+      look()
+      return await answer
+    }
+    resolve?.(lookThenAnswer())
+  }
+
   get isAwaitedHere(): boolean {
     return !this.isOver
+  }
+
+  get keepsKey(): boolean {
+    return this.options?.keepKey === true
   }
 
   get caller(): string {
@@ -104,9 +119,7 @@ export class Call implements Request {
   }
 
   refuse(error: unknown): void {
-    // Hosts of 0.2 mark this refusal only by its text.
-    const lacksMethod = isAlthingError(error, 'not-found') && error.message.includes('host has no method')
-    if (lacksMethod && this.#owner.isDeploying(this.method)) return this.again(false)
+    if (isMissingMethod(error) && this.#owner.isDeploying(this.method)) return this.again(false)
     this.fail(isAlthingError(error) ? withOutcome(error, this.isRepeat ? 'unknown' : 'none') : error)
   }
 

@@ -1,40 +1,36 @@
 import { detached } from '../../../core/base/async-context.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { SlotTable } from '../../../core/base/slot-table.ts'
+import { checkedName, randomId } from '../../../core/block/names.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { AlthingError, type ErrorCode, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { abortedError } from '../../../core/contracts/waiting.ts'
 import type { Clock, Timer } from '../../../core/contracts/world.ts'
-import { checkedName, randomId } from '../../../core/block/names.ts'
 import { unreachableAdvice } from '../../../core/peers/peer-address.ts'
 import { partitionOf } from '../actor-keys.ts'
-import {
-  actorLimits,
-  type ActorParts,
-  builtIn,
-  longCallMark,
-  type Receiver,
-  shownMethod,
-} from '../actor-parts.ts'
+import { actorLimits, type ActorParts, builtIn, longCallMark, shownMethod } from '../actor-parts.ts'
 import type { ActorCallOptions } from '../actor-types.ts'
 import { followViews, type LiveHost, type View } from '../directory.ts'
 import { addressOptions } from '../handshake.ts'
+import { homeOf } from '../homes/home-map.ts'
+import type { Silo } from '../hosting/silo.ts'
+import { hasMethod } from '../legacy/older-peers.ts'
 import { copyOf } from '../wire.ts'
-import { Call, type CallOwner, CopiedCall } from './call.ts'
+import { CallGraph } from './call-cycles.ts'
+import { Call, CopiedCall } from './call.ts'
 import { HostLink } from './host-link.ts'
 import { Teller } from './teller.ts'
-import { homeOf } from '../homes/home-map.ts'
 
 /** The host in this process, as its caller sees it. */
 export interface LocalHost {
-  readonly receiver: Receiver | undefined
-  viewChanged(view: View): void
+  readonly silo: Silo | undefined
   /** The directory cannot be followed, and trying again at once would not help. */
   viewFailed(error: unknown): void
 }
 
-const optionNames = ['key', 'timeoutMs', 'signal']
+const optionNames = ['key', 'keepKey', 'timeoutMs', 'signal']
+const urgentMethods: readonly string[] = [builtIn.cancel, builtIn.destroy, builtIn.probe]
 const retryMs = { min: 10, max: 200 }
 /** Calls that are due within this time of each other time out together. */
 const sweepMsMin = 10
@@ -42,15 +38,17 @@ const sweepMsMin = 10
 const sweepMsPerCall = 0.005
 
 /** Brings each call to the host of its actor, and tries again while the actor moves. */
-export class Caller implements CallOwner {
+export class Caller {
   readonly name: string
+  readonly type: string
   readonly clock: Clock
+  readonly calls = new SlotTable<Call>()
   local: LocalHost | undefined
   view: View | undefined
   readonly #parts: ActorParts
   readonly #closing = sharedAbortController()
   readonly #ending = sharedAbortController()
-  readonly #calls = new SlotTable<Call>()
+  readonly #graph: CallGraph
   readonly #links = new Map<string, HostLink>()
   #teller: Teller | undefined
   #parked: Call[] = []
@@ -64,6 +62,9 @@ export class Caller implements CallOwner {
 
   constructor(parts: ActorParts) {
     this.#parts = parts
+    this.#graph = CallGraph.of(parts.store)
+    this.#graph.callers.add(this)
+    this.type = parts.kind.name
     this.clock = parts.world.clock
     this.name = Buffer.from(randomId(parts.world, 9), 'hex').toString('base64url')
   }
@@ -104,6 +105,7 @@ export class Caller implements CallOwner {
       return Promise.reject(error)
     }
     call.timeoutMs = timeoutMs
+    if (options !== undefined) call.options = { ...options }
     this.#send(call, call.timeoutMs)
     if (!call.isOver) this.#watch(call, options?.signal)
     return call.promise()
@@ -136,8 +138,9 @@ export class Caller implements CallOwner {
     )
   }
 
+  /** Some host has this method, so a rolling deploy will bring it to every actor. */
   isDeploying(method: string): boolean {
-    return this.view?.hosts.some(({ methods }) => methods?.includes(method)) === true
+    return this.view?.hosts.some((host) => hasMethod(host, method)) === true
   }
 
   park(call: Call): void {
@@ -149,8 +152,8 @@ export class Caller implements CallOwner {
   }
 
   forget(call: Call): void {
-    this.#calls.take(call.slot)
-    if (this.#calls.size > 0) return
+    this.calls.take(call.slot)
+    if (this.calls.size > 0) return
     this.#retryMs = retryMs.min
     this.#sweepAt(Infinity)
   }
@@ -162,7 +165,8 @@ export class Caller implements CallOwner {
   close(): void {
     this.#isClosed = true
     this.#closing.abort()
-    for (const call of this.#calls.values())
+    this.#graph.callers.delete(this)
+    for (const call of this.calls.values())
       this.#giveUp(call, 'closed', 'was not answered before the actor type was closed')
     for (const link of this.#links.values()) link.close()
     this.#retry?.cancel()
@@ -172,12 +176,12 @@ export class Caller implements CallOwner {
     if (this.#isClosed) throw this.#closedError()
     checkedName('id', id)
     if (options !== undefined) checkOptions(options, this.#parts.kind.maxCallMs)
-    if (this.#calls.size >= actorLimits.callsMax)
+    if (this.calls.size >= actorLimits.callsMax)
       throw refusal('overloaded', `${actorLimits.callsMax} actor calls are already in flight; retry later`)
   }
 
   #closedError(): AlthingError {
-    return refusal('closed', `the actor type '${this.#parts.kind.name}' has been closed in this process`)
+    return refusal('closed', `the actor type '${this.type}' has been closed in this process`)
   }
 
   #send(call: Call, leftMs: number): void {
@@ -188,13 +192,13 @@ export class Caller implements CallOwner {
     const owner = finishing ?? owners?.[partition]
     if (owner === undefined || (finishing !== undefined && !this.#skipsMailbox(call))) return this.park(call)
     call.isOut = true
-    const receiver = this.local?.receiver
-    if (receiver?.id === owner.host.id) receiver.receive(call, partition, owner.token)
+    const silo = this.local?.silo
+    if (silo?.id === owner.host.id) silo.partitions.receive(call, partition, owner.token)
     else this.#linkTo(owner.host).send(call, partition, owner.token, leftMs)
   }
 
   #skipsMailbox({ method }: Call): boolean {
-    return method === builtIn.cancel || method === builtIn.destroy || this.#parts.kind.readOnly.has(method)
+    return urgentMethods.includes(method) || this.#parts.kind.readOnly.has(method)
   }
 
   #linkTo(host: LiveHost): HostLink {
@@ -213,7 +217,7 @@ export class Caller implements CallOwner {
       this.#links.delete(id)
       link.close()
     }
-    this.local?.viewChanged(view)
+    this.local?.silo?.viewChanged(view)
     this.#retryMs = retryMs.min
     this.#sendParked()
   }
@@ -228,7 +232,7 @@ export class Caller implements CallOwner {
   }
 
   #watch(call: Call, signal: AbortSignal | undefined): void {
-    call.slot = this.#calls.add(call)
+    call.slot = this.calls.add(call)
     if (call.deadlineMs < this.#sweepAtMs) this.#sweepAt(call.deadlineMs)
     if (signal === undefined) return
     const abort = (): void => this.#giveUp(call, 'aborted', 'was aborted by its signal', signal.reason)
@@ -248,12 +252,12 @@ export class Caller implements CallOwner {
   #timeOut(): void {
     const nowMs = this.#parts.world.clock.monotonicMs()
     let nextMs = Infinity
-    for (const call of this.#calls.unordered()) {
+    for (const call of this.calls.unordered()) {
       if (call.deadlineMs <= nowMs)
         this.#giveUp(call, 'timeout', `timed out after ${call.timeoutMs} ms: ${this.#whyLate(call)}`)
       else nextMs = Math.min(nextMs, call.deadlineMs)
     }
-    this.#sweepAt(Math.max(nextMs, nowMs + sweepMsMin, nowMs + this.#calls.size * sweepMsPerCall))
+    this.#sweepAt(Math.max(nextMs, nowMs + sweepMsMin, nowMs + this.calls.size * sweepMsPerCall))
   }
 
   #whyLate(call: Call): string {
@@ -266,7 +270,7 @@ export class Caller implements CallOwner {
       const address = host.tlsAddress ?? host.address
       return `its host at ${address} cannot be reached (${trouble}); ${unreachableAdvice(address, addressOptions)}`
     }
-    if (host !== undefined && host.methods?.includes(call.method) !== true && !call.isOut)
+    if (host !== undefined && !hasMethod(host, call.method) && !call.isOut)
       return 'its host runs older code, and the actor has not moved to a newer host yet'
     if (!call.isOut && this.view.homes !== undefined)
       return `its home '${homeOf(this.view.homes, partition)}' does not answer, or the actor is moving`
@@ -276,14 +280,15 @@ export class Caller implements CallOwner {
 
   #giveUp(call: Call, code: ErrorCode, what: string, cause?: unknown): void {
     const outcome = call.isOut || call.isRepeat ? 'unknown' : 'none'
-    const message = `the call to '${shownMethod(call.method)}' of the actor '${call.id}' (type '${this.#parts.kind.name}') ${what}`
+    const message = `the call to '${shownMethod(call.method)}' of the actor '${call.id}' (type '${this.type}') ${what}`
     call.fail(new AlthingError(code, message, { outcome, cause }))
   }
 }
 
 function checkOptions(options: ActorCallOptions, timeoutMsMax: number): void {
   assertKnownOptions(options, optionNames)
-  const { key, timeoutMs, signal } = options
+  const { key, keepKey = false, timeoutMs, signal } = options
+  if (typeof keepKey !== 'boolean') throw invalidArgument('keepKey', keepKey, 'true or false')
   if (key !== undefined) checkedName('key', key)
   if (
     timeoutMs !== undefined &&

@@ -1,20 +1,22 @@
 import { detached } from '../../../core/base/async-context.ts'
 import { bytesFromText } from '../../../core/base/bytes.ts'
 import { errorText } from '../../../core/base/error-text.ts'
-import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import { untilTickMs } from '../../../core/contracts/beat.ts'
+import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { formatTraceparent } from '../../../core/contracts/trace-context.ts'
 import type { Connection, Timer, World } from '../../../core/contracts/world.ts'
 import type { LiveHost } from '../directory.ts'
 import { dialHost, greet } from '../handshake.ts'
+import { assertKeepsKeys } from '../legacy/older-peers.ts'
 import {
   answers,
   Channel,
   errorOfWire,
   messageJson,
-  refusalOfWire,
   type ReadWelcome,
+  refusalOfWire,
+  requestFlags,
   type WireReply,
 } from '../wire.ts'
 import type { Call } from './call.ts'
@@ -61,6 +63,7 @@ export class HostLink {
       )
     let json: string
     try {
+      if (call.keepsKey) assertKeepsKeys(this.#host)
       checkLoss(this.#world, 'input', call.input)
       json = requestJson(call, partition, token, leftMs)
     } catch (error) {
@@ -169,10 +172,11 @@ export class HostLink {
 function requestJson(call: Call, partition: number, token: number, leftMs: number): string {
   const input = messageJson('input', call.input)
   const trace = call.operation?.context
+  const flags = (call.isRepeat ? requestFlags.isRepeat : 0) | (call.keepsKey ? requestFlags.keepsKey : 0)
   const key = call.key === undefined ? 0 : JSON.stringify(call.key)
   return (
     `[${call.number},${partition},${token},${JSON.stringify(call.id)},${JSON.stringify(call.method)},${key},` +
-    `${call.isRepeat ? 1 : 0},${Math.ceil(leftMs)},${trace === undefined ? 0 : `"${formatTraceparent(trace)}"`}` +
+    `${flags},${Math.ceil(leftMs)},${trace === undefined ? 0 : `"${formatTraceparent(trace)}"`}` +
     `${input === '' ? '' : ','}${input}]`
   )
 }

@@ -1,15 +1,15 @@
 // What must hold before the first partition moves to a home.
 import { byteStringFromText, prefixRange } from '../../../core/base/bytes.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
-import { isAbsent, putJson, readKeys, writtenAt } from '../../../core/block/key-operations.ts'
+import { isAbsent, putJson, readKeys } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { hasKeys, readWholeRange } from '../../../core/block/range-pages.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { type KeyValue, limitsOf, type Store } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
-import type { OwnerRecord } from '../actor-keys.ts'
 import type { Layout } from '../actor-listing.ts'
-import { type LiveHost, tokenOf, viewOf } from '../directory.ts'
+import { viewOf } from '../directory.ts'
+import { assertUpgraded, lockOutOldHosts } from '../legacy/lock-out.ts'
 import { type HomesRecord, type IdentityRecord, mainHome, type ReachRecord } from './home-map.ts'
 import { assertIdentity, connectHome, kvsOf } from './locator.ts'
 import { briefly } from './mover-link.ts'
@@ -123,41 +123,6 @@ async function untilHostsReach(
     onWait(`waiting for the host '${host.program}'`)
     await pause(world, delayMs, signal, true)
   }
-}
-
-/** Hosts of 0.1 and 0.2 claim only owner keys that do not exist, so these become permanent. True if they all were already. */
-async function lockOutOldHosts(
-  mover: Mover,
-  { of }: HomesRecord,
-  live: readonly KeyValue[],
-): Promise<boolean> {
-  const found = new Map(live.map((kv) => [kv.key, kv]))
-  const open = of
-    .map((_, partition) => mover.keys.owner(partition))
-    .filter((key) => found.get(key)?.lease !== 0)
-  const recordOf = (kv: KeyValue | undefined) => ({
-    ...(kv && objectFromBytes<OwnerRecord>(kv.value)),
-    token: kv && tokenOf(kv),
-  })
-  for (let at = 0; at < open.length; at += batchSize) {
-    const some = open.slice(at, at + batchSize)
-    await briefly(mover, () =>
-      mover.parts.store.txn({
-        compare: some.map((key) => writtenAt(key, found.get(key)?.modRevision ?? 0)),
-        then: some.map((key) => putJson(key, recordOf(found.get(key)))),
-      }),
-    )
-  }
-  return open.length === 0
-}
-
-function assertUpgraded(hosts: readonly LiveHost[]): void {
-  const old = hosts.find(({ methods }) => methods === undefined)
-  if (old !== undefined)
-    throw refusal(
-      'conflict',
-      `the host '${old.program}' runs Althing 0.2 or earlier; upgrade all hosts before adding a home`,
-    )
 }
 
 async function readUnder(mover: Mover, prefix: string): Promise<readonly KeyValue[]> {

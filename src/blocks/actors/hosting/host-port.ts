@@ -4,7 +4,7 @@ import { parseTraceparent } from '../../../core/contracts/trace-context.ts'
 import { beginOperation, type Operation } from '../../../core/contracts/tracing.ts'
 import type { Connection, Timer } from '../../../core/contracts/world.ts'
 import type { HostRecord } from '../actor-keys.ts'
-import { actorLimits, type ActorParts, type Receiver, type Request } from '../actor-parts.ts'
+import { actorLimits, type Request } from '../actor-parts.ts'
 import { receive } from '../handshake.ts'
 import {
   answers,
@@ -14,8 +14,10 @@ import {
   monitorMark,
   monitorName,
   type ReadHello,
+  requestFlags,
   type WireRequest,
 } from '../wire.ts'
+import type { Silo } from './silo.ts'
 
 interface Guest {
   readonly connection: Connection
@@ -34,22 +36,20 @@ const queuedBytesMax = 64 * 1024 * 1024
 
 /** The connections of other processes to a host, for the time of one lease. Only those who know the host's secret may call. */
 export class HostPort {
-  readonly #parts: ActorParts
+  readonly #silo: Silo
   readonly #record: HostRecord
-  readonly #receiver: Receiver
   readonly #guests = new Set<Guest>()
   /** Closing one tells another host that this one serves no more. */
   readonly #monitors = new Set<Guest>()
   #sweep: Timer | undefined
 
-  constructor(parts: ActorParts, record: HostRecord, receiver: Receiver) {
-    this.#parts = parts
+  constructor(silo: Silo, record: HostRecord) {
+    this.#silo = silo
     this.#record = record
-    this.#receiver = receiver
   }
 
   accept(connection: Connection): void {
-    const { world, kind } = this.#parts
+    const { world, kind } = this.#silo
     const readHello = receive(world, connection, this.#record)
     const guest: Guest = { connection, readHello, kind: kind.name, heardMs: world.clock.monotonicMs() }
     this.#guests.add(guest)
@@ -80,7 +80,7 @@ export class HostPort {
   }
 
   #sweepLater(): void {
-    const { timers, clock } = this.#parts.world
+    const { timers, clock } = this.#silo.world
     this.#sweep ??= timers.after(helloMsMax, () => {
       this.#sweep = undefined
       const nowMs = clock.monotonicMs()
@@ -91,7 +91,7 @@ export class HostPort {
 
   #onFrame(guest: Guest, frame: Uint8Array): void {
     if (!this.#guests.has(guest)) return
-    const nowMs = this.#parts.world.clock.monotonicMs()
+    const nowMs = this.#silo.world.clock.monotonicMs()
     if (isSilent(guest, nowMs) || guest.connection.queuedBytes > queuedBytesMax) return this.#drop(guest)
     guest.heardMs = nowMs
     const { channel } = guest
@@ -100,7 +100,7 @@ export class HostPort {
     if (requests === undefined || !requests.every(isRequest)) return this.#drop(guest)
     if (requests.length === 0) channel.ping()
     for (const request of requests)
-      this.#receiver.receive(new RemoteRequest(guest, channel, request, nowMs), request[1], request[2])
+      this.#silo.partitions.receive(new RemoteRequest(guest, channel, request, nowMs), request[1], request[2])
   }
 
   #onHello(guest: Guest, frame: Uint8Array): void {
@@ -111,7 +111,7 @@ export class HostPort {
     if (guest.name.startsWith(monitorMark)) return this.#onMonitor(guest, welcome)
     // The caller repeats what it sent on an older connection. The first attempts must not arrive after that.
     for (const other of this.#guests) if (other !== guest && other.name === guest.name) this.#drop(other)
-    guest.channel = new Channel(guest.connection, this.#parts.world.timers, 'host', key)
+    guest.channel = new Channel(guest.connection, this.#silo.world.timers, 'host', key)
     guest.connection.send(welcome)
   }
 
@@ -136,15 +136,18 @@ export function isRequest(fields: readonly unknown[]): fields is WireRequest {
     typeof fields[3] === 'string' &&
     typeof fields[4] === 'string' &&
     (fields[5] === 0 || typeof fields[5] === 'string') &&
+    typeof fields[6] === 'number' &&
     typeof fields[7] === 'number'
   )
 }
 
 class RemoteRequest implements Request {
+  readonly isRemote = true
   readonly id: string
   readonly method: string
   readonly input: unknown
   readonly key: string | undefined
+  readonly keepsKey: boolean
   readonly isRepeat: boolean
   readonly operation: Operation | undefined
   readonly #guest: Guest
@@ -159,7 +162,8 @@ class RemoteRequest implements Request {
     this.id = wire[3]
     this.method = wire[4]
     this.key = wire[5] === 0 ? undefined : wire[5]
-    this.isRepeat = wire[6] === 1
+    this.isRepeat = (wire[6] & requestFlags.isRepeat) !== 0
+    this.keepsKey = (wire[6] & requestFlags.keepsKey) !== 0
     this.#deadlineMs = nowMs + wire[7]
     this.input = wire[9]
     if (typeof wire[8] !== 'string') return

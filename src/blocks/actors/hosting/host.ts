@@ -1,43 +1,42 @@
-import { version } from '../../../core/base/version.ts'
 import { anySignal } from '../../../core/base/any-signal.ts'
 import { errorText } from '../../../core/base/error-text.ts'
+import { version } from '../../../core/base/version.ts'
 import { putJson } from '../../../core/block/key-operations.ts'
+import { checkedName, leaseTtlMs, randomId } from '../../../core/block/names.ts'
 import type { ShutdownBudget } from '../../../core/block/shutdown-budget.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
-import { isPermanent, loopFailed } from '../../../core/contracts/background-failure.ts'
 import { formatAddress, isLoopback, parseAddress } from '../../../core/contracts/address.ts'
+import { isPermanent, loopFailed } from '../../../core/contracts/background-failure.ts'
+import { keeps } from '../../../core/contracts/compatibility.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { abortedError, pause, pollUntil, settledWithin, untilFired } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { Connection, Listener, Timer } from '../../../core/contracts/world.ts'
-import type { KeptLease } from '../../../core/leases/kept-lease.ts'
-import { checkedName, leaseTtlMs, randomId } from '../../../core/block/names.ts'
 import { defaultPeerAddress, loopbackAddress } from '../../../core/peers/peer-address.ts'
+import { updateSchema } from '../activation/migration.ts'
 import type { HostRecord } from '../actor-keys.ts'
 import { type ActorParts, builtIn } from '../actor-parts.ts'
 import type { ActorHost, ActorHostOptions } from '../actor-types.ts'
 import type { Caller, LocalHost } from '../calling/caller.ts'
-import type { View } from '../directory.ts'
 import { addressOptions, hostKey } from '../handshake.ts'
+import { Locator } from '../homes/locator.ts'
+import { needsLegacyListener } from '../legacy/older-peers.ts'
+import { isRefusal } from '../storage/home-link.ts'
 import { type HostListener, listenAsHost } from './host-listener.ts'
 import { HostPort } from './host-port.ts'
-import { updateSchema } from './migration.ts'
+import { Shutdown } from './shutdown.ts'
+import { Silo, type SiloSettings } from './silo.ts'
 import { standIn } from './stand-in.ts'
-import { Tenure, type TenureSettings } from './tenure.ts'
-import { Locator } from '../homes/locator.ts'
-import { isRefusal } from './home-link.ts'
 
-interface Settings extends TenureSettings {
+interface Settings extends SiloSettings {
   readonly listen: string | undefined
   readonly advertise: string | undefined
   readonly ttlMs: number
 }
 
 interface Term {
-  readonly lease: KeptLease
-  readonly tenure: Tenure
+  readonly silo: Silo
   readonly port: HostPort
   readonly record: HostRecord
 }
@@ -99,25 +98,21 @@ export class Host implements ActorHost, LocalHost {
     return host
   }
 
-  get receiver(): Tenure | undefined {
-    return this.#term?.tenure
+  get silo(): Silo | undefined {
+    return this.#term?.silo
   }
 
   get awake(): number {
-    return this.receiver?.awake ?? 0
+    return this.silo?.catalog.size ?? 0
   }
 
   get partitions(): number {
-    return this.receiver?.partitions ?? 0
-  }
-
-  viewChanged(view: View): void {
-    this.receiver?.viewChanged(view)
+    return this.silo?.partitions.all.length ?? 0
   }
 
   viewFailed(error: unknown): void {
     this.#viewError = error
-    this.receiver?.end(errorText(error))
+    this.silo?.end(error)
   }
 
   close(): Promise<void> {
@@ -137,7 +132,7 @@ export class Host implements ActorHost, LocalHost {
     void untilFired(budget.expired).then(() => this.#cutoff.abort())
     await budget.wait(
       this.#closeWithin(Infinity),
-      () => [{ block: 'actors', name, ids: this.receiver?.running ?? [] }],
+      () => [{ block: 'actors', name, ids: this.silo?.attempts.names ?? [] }],
       this.#parts.isStandIn,
     )
     if (restart !== undefined) await standIn(this.#parts, this.#caller, budget, restart)
@@ -176,7 +171,7 @@ export class Host implements ActorHost, LocalHost {
     await this.#checkHomes()
     await this.#join()
     this.#serving = this.#serve()
-    await until(() => this.receiver?.isSettled === true)
+    await until(() => this.silo?.isListed === true && !this.silo.rebalancer.hasClaims)
   }
 
   /** Rejects if this process has no URL for a home, or a wrong one. A home that is down does not stop it. */
@@ -209,9 +204,7 @@ export class Host implements ActorHost, LocalHost {
     const { host, port } = advertise === undefined ? bound : parseAddress(advertise)
     this.address = formatAddress(host, port === 0 ? bound.port : port)
     this.#isSealed = ![listen, this.address].every(isLoopback)
-    if ((given ?? advertise) !== undefined) return
-    // Older callers check the certificate against the address, which used to default to loopback.
-    if (network.hasCertificateFor?.('127.0.0.1') === true && !network.hasCertificateFor(host))
+    if ((given ?? advertise) === undefined && needsLegacyListener(network, host))
       this.#legacyListener = await open(loopbackAddress)
   }
 
@@ -239,10 +232,10 @@ export class Host implements ActorHost, LocalHost {
     const peerKey = hostKey(record)
     this.#keyId = peerKey.id
     this.#listener?.peerKeys.set(peerKey.id, peerKey)
-    const tenure = new Tenure(this.#parts, lease, this.#settings)
-    this.#term = { lease, tenure, record, port: new HostPort(this.#parts, record, tenure) }
-    const listing = putJson(kind.keys.hosts + tenure.id, record, lease.id)
-    await updateSchema(this.#parts, kind.version, [listing], signal)
+    const silo = new Silo(this.#parts, lease, this.#settings)
+    this.#term = { silo, record, port: new HostPort(silo, record) }
+    const listing = putJson(kind.keys.hosts + silo.id, record, lease.id)
+    await updateSchema(silo, kind.version, [listing], signal)
   }
 
   async #serve(): Promise<void> {
@@ -252,13 +245,13 @@ export class Host implements ActorHost, LocalHost {
     const subject = { actors: kind.name }
     let isFailureLogged = false
     for (;;) {
-      const tenure = this.receiver
-      if (tenure !== undefined) await untilFired(anySignal([signal, tenure.ended]))
+      const { silo } = this
+      if (silo !== undefined) await untilFired(anySignal([signal, silo.signal]))
       if (signal.aborted) return
-      if (tenure !== undefined)
+      if (silo !== undefined)
         world.logger.log('warn', 'an actor host lost ownership of its actors; rejoining', {
           actors: kind.name,
-          cause: tenure.ended.reason,
+          cause: silo.signal.reason,
         })
       await this.#endTerm()
       await pause(world, rejoinMs * (0.5 + world.random.float()), signal)
@@ -286,21 +279,21 @@ export class Host implements ActorHost, LocalHost {
     this.#term = undefined
     if (this.#keyId !== undefined) this.#listener?.peerKeys.delete(this.#keyId)
     this.#keyId = undefined
-    term?.tenure.end('the host was closed')
+    term?.silo.end('the host was closed')
     term?.port.close()
     // If the store cannot be reached, the lease ends by itself.
-    await term?.lease.release({ timeoutMs: Math.min(startMsMax, this.#settings.ttlMs) }).catch(() => {})
+    await term?.silo.lease.release({ timeoutMs: Math.min(startMsMax, this.#settings.ttlMs) }).catch(() => {})
   }
 
   async #close(): Promise<void> {
     this.#closing.abort()
     await this.#serving
-    const { store, kind } = this.#parts
-    const term = this.#term
-    await term?.tenure.leave(this.#cutoff.signal, () => {
-      const record: HostRecord = { ...term.record, isLeaving: true }
-      return store.txn({ then: [putJson(kind.keys.hosts + term.tenure.id, record, term.lease.id)] })
-    })
+    if (this.#term !== undefined) {
+      const { silo, record } = this.#term
+      const listing = putJson(silo.kind.keys.hosts + silo.id, { ...record, isLeaving: true }, silo.lease.id)
+      silo.shutdown = new Shutdown(silo)
+      await silo.shutdown.run(this.#cutoff.signal, () => silo.store.txn({ then: [listing] }))
+    }
     this.#cutoffTimer?.cancel()
     this.#cutoff.abort()
     await this.#endTerm()

@@ -2,11 +2,8 @@ import type { ShutdownBudget } from '../../../core/block/shutdown-budget.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { pollUntil } from '../../../core/contracts/waiting.ts'
 import type { ActorParts } from '../actor-parts.ts'
-import type { Caller, LocalHost } from '../calling/caller.ts'
-
-interface Host extends LocalHost {
-  drain(budget: ShutdownBudget): Promise<void>
-}
+import type { Caller } from '../calling/caller.ts'
+import type { Host } from './host.ts'
 
 /**
  * Runs after a host has drained. Jobs and other actors that this process is finishing may still call its actors. If no
@@ -21,8 +18,8 @@ export async function standIn(
   const isNeeded = (): boolean => budget.isInUse && !caller.ending.aborted
   const until = (isSo: () => boolean) =>
     pollUntil(world, () => !isNeeded() || isSo(), { everyMs: 20, timeoutMs: Infinity })
-  const hasRelief = ({ receiver }: Host): boolean =>
-    caller.view?.hosts.some(({ id, isLeaving }) => id !== receiver?.id && isLeaving !== true) === true
+  const hasRelief = ({ silo }: Host): boolean =>
+    caller.view?.hosts.some(({ id, isLeaving }) => id !== silo?.id && isLeaving !== true) === true
   for (;;) {
     await until(() => caller.isStranded)
     if (!isNeeded()) return

@@ -37,14 +37,7 @@ const toldMsMax = 12_000
 
 /** Hosts come, go and die, while users change and read actors that tell each other of further changes. */
 class ActorWorkload extends Workload {
-  readonly leavesNothingUnder = [
-    keys.live,
-    keys.figures,
-    keys.gates,
-    keys.receipts,
-    `${keys.root}dead/`,
-    ...pending,
-  ]
+  readonly leavesNothingUnder = [keys.live, keys.figures, keys.gates, keys.receipts, ...pending]
   override readonly unrenewedMs = actorLimits.receiptMs
   readonly counts = {
     wakes: 0,

@@ -262,3 +262,17 @@ describe('a live stream', () => {
     })
   })
 })
+
+test('a silent attempt goes on until its stream is ended, and then stops within a second', async () => {
+  await simulate(async (app) => {
+    const bus = new BusService(app)
+    for (const silentMs of [0, 5_000]) {
+      const { output, finish } = await begin(bus, {})
+      await sleep(app.world, silentMs)
+      expect(output.signal.aborted).toBe(false)
+      await bus.live('a').end({ error: 'stopped' })
+      await sleep(app.world, 1_000)
+      expect([output.signal.reason, await finish()]).toMatchObject([stale, stale])
+    }
+  })
+})

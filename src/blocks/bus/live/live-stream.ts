@@ -77,7 +77,7 @@ export class LiveStream<Chunk = string> {
 
   /**
    * Ends the stream from any process, even if no attempt has started. A running attempt fails with
-   * `stale-token` when it next stores a chunk. Returns false if the stream had already ended.
+   * `stale-token` within a second. Returns false if the stream had already ended.
    */
   async end(options: LiveEndOptions = {}): Promise<boolean> {
     assertKnownOptions(options, ['error', 'fence', 'signal', 'timeoutMs'])

@@ -1,5 +1,6 @@
 import { LinkedSignal } from '../../../core/base/any-signal.ts'
 import { detached } from '../../../core/base/async-context.ts'
+import type { Addressee } from '../../../core/block/addressed-watch.ts'
 import { fenceCompare, fencedTxn } from '../../../core/block/fencing.ts'
 import { insist } from '../../../core/block/insist.ts'
 import { isAbsent, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
@@ -25,6 +26,8 @@ const maxAttemptBytes = 16 * 1024 * 1024
 const pageBytes = { first: 512, growth: 4 }
 /** How long a failed attempt delays its error to tell the followers. */
 const interruptMs = 1_000
+/** A write notices a stop by itself. After this long without one, the writer watches its head. */
+const silenceMs = 400
 
 /** One attempt at a live stream. Each write requires the head to be as this writer left it, which fences it. */
 export class LiveWriter {
@@ -48,6 +51,11 @@ export class LiveWriter {
   #wantedState: Head['state'] = 'open'
   #hasReturned = false
   #saving: Promise<void> | undefined
+  #silence: Timer | undefined
+  readonly #headWatcher: Addressee = {
+    heard: () => void this.#checkHead(),
+    missed: () => void this.#checkHead(),
+  }
 
   constructor(parts: LiveParts, key: string, owner: LiveOwner, retentionMs: number) {
     this.#parts = parts
@@ -66,6 +74,7 @@ export class LiveWriter {
       const id = randomId(world)
       await this.#unlessAborted(detached(() => insist(world, signal, () => this.#open(id))))
       renewals = detached(() => every(world.timers, this.#retentionMs / 3, () => this.#renew()))
+      detached(() => this.#watchWhenSilent())
       const result = await work({ signal, write: (chunk) => this.#write(chunk), flush: () => this.#flush() })
       signal.throwIfAborted()
       await this.#unlessAborted(this.#finish(ends ? 'ended' : 'open'))
@@ -79,6 +88,7 @@ export class LiveWriter {
       throw error
     } finally {
       renewals?.cancel()
+      this.#unwatch()
       this.#stopped.abort(finished())
     }
   }
@@ -160,12 +170,37 @@ export class LiveWriter {
   }
 
   async #saveAll(): Promise<void> {
+    this.#unwatch()
     try {
       while (this.#hasChanges()) await this.#parts.pace.run(() => this.#saveBatch())
     } catch (error) {
       this.#stop(error)
     }
     this.#saving = undefined
+    this.#watchWhenSilent()
+  }
+
+  #watchWhenSilent(): void {
+    const { world, heads } = this.#parts
+    if (this.#hasReturned || this.#stopped.signal.aborted) return
+    this.#silence = world.timers.after(silenceMs, () => heads.add(this.#key, this.#headWatcher))
+  }
+
+  #unwatch(): void {
+    this.#silence?.cancel()
+    this.#parts.heads.remove(this.#key, this.#headWatcher)
+  }
+
+  async #checkHead(): Promise<void> {
+    const { world, reads } = this.#parts
+    const revision = this.#revision
+    try {
+      const [stored] = await insist(world, this.#stopped.signal, () => reads.read([this.#key]))
+      if (this.#saving !== undefined || this.#revision !== revision || this.#hasReturned) return
+      if (stored?.modRevision !== revision) this.#stop(stored === undefined ? expired() : superseded())
+    } catch (error) {
+      this.#stop(error)
+    }
   }
 
   async #saveBatch(): Promise<void> {

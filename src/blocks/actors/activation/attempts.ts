@@ -1,0 +1,225 @@
+import type { AlthingError } from '../../../core/contracts/errors.ts'
+import { type Request, shownMethod } from '../actor-parts.ts'
+import { CallGraph, type Waits } from '../calling/call-cycles.ts'
+import type { Silo } from '../hosting/silo.ts'
+import { builtInMethod } from '../methods/built-in-methods.ts'
+import { lostChanges, missingMethod, ordinaryFailure } from '../methods/method-errors.ts'
+import { Turn } from '../methods/turn.ts'
+import { isLongCall } from '../receipts/kept-keys.ts'
+import { recordOutcome } from '../receipts/outcomes.ts'
+import { type Answer, answerOf, Write } from '../storage/write.ts'
+import { type Activation, isThenable } from './activation.ts'
+import { enforceTimeout } from './cancellation.ts'
+import { Pacer } from './pacer.ts'
+import { failWake } from './wake-and-sleep.ts'
+
+/** A method, a `wake` or a look-up that has returned a promise. */
+export interface Attempt {
+  readonly actor: Activation
+  /** A resend takes the place of the first request. */
+  request: Request | undefined
+  readonly turn: Turn | undefined
+  readonly sinceMs: number
+  /** It runs beside other methods. */
+  readonly isReader: boolean
+  /** Its signal has fired, and this is its outcome whatever it returns. */
+  stop?: { readonly error: AlthingError; readonly atMs: number }
+  /** Follows the method's promise. Only `CallGraph` may await it. */
+  ended: Promise<void> | undefined
+  waits?: Waits
+}
+
+/** A `stopped` method was cancelled or timed out. */
+type Ending = 'quick' | 'slow' | 'stopped'
+
+/** A method that takes less is cheap to run again. */
+export const quickMs = 500
+
+/** Runs methods, and gives each run its one outcome. */
+export class Attempts {
+  readonly running = new Set<Attempt>()
+  /** For each asynchronous method that has ended, whether it was always quick. */
+  readonly isQuick = new Map<string, boolean>()
+  readonly pacer: Pacer
+  /** Methods on the stack. The calls that they make finish work that was admitted already. */
+  depth = 0
+  readonly #silo: Silo
+  readonly #graph: CallGraph
+
+  constructor(silo: Silo) {
+    this.#silo = silo
+    this.#graph = CallGraph.of(silo.store)
+    this.#graph.hosts.add(this)
+    silo.signal.addEventListener('abort', () => this.#graph.hosts.delete(this))
+    this.pacer = new Pacer(silo.world, () => silo.dispatcher.scheduler.resume())
+  }
+
+  /** The running methods, as `ID.METHOD`. */
+  get names(): string[] {
+    return [...this.running].map(
+      ({ actor, request }) => `${actor.id}.${shownMethod(request?.method ?? 'wake')}`,
+    )
+  }
+
+  start(actor: Activation, request: Request, isReader: boolean): void {
+    const { kind, catalog, shutdown, parts } = this.#silo
+    const method = kind.methods.get(request.method) ?? builtInMethod(request)
+    if (method === undefined)
+      return this.#silo.rebalancer.movesFor(actor.partition, request.method)
+        ? request.again(false)
+        : request.refuse(missingMethod(request.method))
+    catalog.packer.unpack(actor)
+    const turn = new Turn(actor, this.#silo, request.hops, isReader)
+    if (!isReader) catalog.apply(actor, 'start')
+    let result: unknown
+    let isThrown = false
+    this.depth++
+    try {
+      const run = (): unknown => method(turn, request.input as never)
+      result = request.around(shutdown === undefined ? run : () => shutdown.around(run), parts.context)
+    } catch (error) {
+      isThrown = true
+      result = error
+    }
+    this.depth--
+    const rest = isThrown ? undefined : isThenable(result) ? result : Turn.load(turn)?.then(() => result)
+    if (rest === undefined && !isThrown && !isReader && isPlainRead(actor, request, turn)) {
+      catalog.apply(actor, 'finish')
+      return request.succeed(result, undefined)
+    }
+    if (rest === undefined)
+      return this.#finish(actor, turn, answerOf(request, isThrown, result), 'quick', isReader)
+    const attempt = this.add(actor, request, turn, isReader)
+    this.pacer.started(request.method, attempt.sinceMs)
+    this.#await(attempt, turn, rest)
+  }
+
+  /** True if the request is a resend of the running call, and will get its outcome. */
+  rejoin(actor: Activation | undefined, request: Request): boolean {
+    const attempt = actor?.attempt
+    if (attempt?.turn === undefined || attempt.request?.serial() !== request.serial()) return false
+    attempt.request.again(true)
+    attempt.request = request
+    return true
+  }
+
+  end(attempt: Attempt, isThrown: boolean, value: unknown): void {
+    const { actor, request, turn, sinceMs, stop, isReader } = attempt
+    if (!this.remove(attempt)) return
+    if (request === undefined) return failWake(this.#silo, actor, value)
+    if (turn === undefined) {
+      request.refuse(value)
+      this.#silo.catalog.apply(actor, 'finish')
+    } else if (stop === undefined) {
+      const isQuick = this.#silo.nowMs - sinceMs < quickMs
+      this.pacer.ended(request.method, sinceMs)
+      if (!isQuick || !this.isQuick.has(request.method)) this.isQuick.set(request.method, isQuick)
+      this.#finish(actor, turn, answerOf(request, isThrown, value), isQuick ? 'quick' : 'slow', isReader)
+    } else this.#finish(actor, turn, answerOf(request, true, stop.error), 'stopped', isReader)
+    this.#silo.dispatcher.runQueued(actor)
+  }
+
+  /** Discards an attempt whose actor leaves. Unless it was stopped, it runs again at the next owner. */
+  abandon(attempt: Attempt): void {
+    const { actor, request, turn, stop } = attempt
+    if (!this.remove(attempt)) return
+    if (stop === undefined) request?.again(false)
+    else request?.refuse(stop.error)
+    for (const cancel of actor.takeCancels() ?? []) cancel.again(false)
+    if (turn !== undefined) Turn.lose(turn, lostChanges(actor.id, 'the actor has left this host'))
+  }
+
+  tick(): void {
+    const { nowMs } = this.#silo
+    for (const attempt of this.running) enforceTimeout(this.#silo, attempt, nowMs)
+    this.#graph.findCycles(nowMs)
+  }
+
+  /** Fails the activation if this step of it exceeds the timeout. */
+  timed<T>(actor: Activation, step: PromiseLike<T>): Promise<T> {
+    const attempt = this.add(actor)
+    return Promise.resolve(step).finally(() => this.remove(attempt))
+  }
+
+  add(actor: Activation, request?: Request, turn?: Turn, isReader = false): Attempt {
+    const attempt = { actor, request, turn, isReader, sinceMs: this.#silo.nowMs, ended: undefined }
+    this.running.add(attempt)
+    if (isReader) (actor.extend().readers ??= new Set()).add(attempt)
+    else actor.attempt = attempt
+    return attempt
+  }
+
+  /** False if it has been given up already. */
+  remove(attempt: Attempt): boolean {
+    if (!this.running.delete(attempt)) return false
+    if (attempt.isReader) attempt.actor.extras?.readers?.delete(attempt)
+    else attempt.actor.attempt = undefined
+    return true
+  }
+
+  #await(attempt: Attempt, turn: Turn, result: PromiseLike<unknown>): void {
+    const fail = (error: unknown): void => this.end(attempt, true, ordinaryFailure(error))
+    attempt.ended = Promise.resolve(result).then((value) => {
+      const loading = Turn.load(turn)
+      if (loading === undefined) return this.end(attempt, false, value)
+      return loading.then(() => this.end(attempt, false, value), fail)
+    }, fail)
+  }
+
+  #finish(actor: Activation, turn: Turn, returned: Answer, ending: Ending, isReader: boolean): void {
+    const { request, isThrown, value } = returned
+    const write = isReader ? undefined : Turn.end(turn)
+    // A local caller gets the stack itself, and a tell's route logs for it.
+    if (isThrown && ending !== 'stopped' && request.isAwaitedHere !== true && request.mailKey === undefined)
+      this.#silo.warn('a method of an actor threw', value, {
+        id: actor.id,
+        method: shownMethod(request.method),
+      })
+    if (actor.phase === 'gone') return request.again(false)
+    const key = isReader || (ending === 'quick' && isLongCall(request)) ? undefined : request.key
+    const commits = !isThrown && (write ?? key ?? request.mailKey) !== undefined
+    const answer = commits ? this.#commit(turn, returned) : returned
+    const followUp = answer.isThrown ? request.afterFailure?.(answer.value, ending === 'stopped') : undefined
+    if (followUp !== undefined) return this.start(actor, followUp, false)
+    // At once, so that the sender's next tell does not overtake this one.
+    if (answer.isThrown && request.mailKey !== undefined) request.refuse(answer.value)
+    else if (ending === 'stopped') request.fail(value)
+    else this.#silo.writer.answer(actor, answer)
+    if (isReader) return
+    if (request.isRemote === true || actor.extras !== undefined) this.#record(actor, answer, ending)
+    this.#silo.catalog.apply(actor, 'finish')
+  }
+
+  #commit(turn: Turn, { request, value }: Answer): Answer {
+    try {
+      const answer = this.#silo.writer.keep(Turn.complete(turn), request, value)
+      Turn.adopt(turn)
+      return answer
+    } catch (error) {
+      return answerOf(request, true, error)
+    }
+  }
+
+  /** Records the outcome of a remote call that has no receipt, and then confirms its cancellation. */
+  #record(actor: Activation, answer: Answer, ending: Ending): void {
+    const { request, isThrown, receipt } = answer
+    const cancels = actor.takeCancels()
+    const isUnrecorded = request.isRemote === true && receipt === undefined
+    // It would be costly or wrong to run it again, or its resend is on the way.
+    const mustLast = isUnrecorded && (ending !== 'quick' || request.deadlineMs === 0)
+    const isKept = mustLast || (isUnrecorded && isThrown)
+    if (!isKept && cancels === undefined) return
+    const { writer } = this.#silo
+    const write = new Write(actor)
+    const confirmations = cancels?.map((cancel) => answerOf(cancel, false, true)) ?? []
+    for (const each of isKept ? [answer, ...confirmations] : confirmations)
+      recordOutcome(write, writer.room, each)
+    if (mustLast || cancels?.some(({ isRemote }) => isRemote) === true) writer.add(write)
+    for (const each of confirmations) writer.answer(actor, each)
+  }
+}
+
+/** The most common call: it has nothing to commit, and no write to wait for. */
+function isPlainRead({ phase, lastWrite }: Activation, { key, mailKey }: Request, turn: Turn): boolean {
+  return phase === 'running' && (Turn.end(turn) ?? lastWrite ?? key ?? mailKey) === undefined
+}

@@ -1,0 +1,59 @@
+// Stops a running method for a cancel, a destroy or its timeout. The attempt ends when the method does, or after `unwindMs`.
+import { actorLimits, builtIn, type Request } from '../actor-parts.ts'
+import type { Silo } from '../hosting/silo.ts'
+import type { Firing } from '../methods/built-in-methods.ts'
+import { cancellation, lostChanges, methodTimeout } from '../methods/method-errors.ts'
+import { Turn } from '../methods/turn.ts'
+import { receiptName } from '../receipts/receipts.ts'
+import type { Activation } from './activation.ts'
+import type { Attempt } from './attempts.ts'
+
+/** The request is answered once the cancellation is stored. */
+export function cancel(silo: Silo, actor: Activation | undefined, request: Request): void {
+  if (actor !== undefined && (interrupt(silo, actor, request) || actor.extras?.cancels !== undefined))
+    (actor.extend().cancels ??= []).push(request)
+  else request.succeed(false, undefined)
+}
+
+/** Clears the way for a destroy, unless it is the resend of one that may have run. */
+export function stopForDestroy(silo: Silo, actor: Activation, request: Request): void {
+  const { receipts } = actor.partition
+  const name = receiptName(request)
+  if (request.isRepeat && (receipts.get(name) ?? receipts.unreadWith(name)) !== undefined) return
+  const isTell = ({ mailKey, method }: Request): boolean =>
+    mailKey !== undefined && method !== builtIn.destroy
+  for (const tell of silo.dispatcher.mailboxes.take(actor, isTell)) tell.again(false)
+  interrupt(silo, actor, request)
+}
+
+export function enforceTimeout(silo: Silo, attempt: Attempt, nowMs: number): void {
+  const { actor, request, turn, stop, isReader } = attempt
+  if (stop !== undefined) {
+    if (nowMs - stop.atMs < actorLimits.unwindMs) return
+    // A method that is still running must not share `memory` with the next.
+    if (!isReader) silo.catalog.apply(actor, 'retire')
+    return silo.attempts.end(attempt, true, stop.error)
+  }
+  const limitMs = Math.max(silo.kind.timeoutMs, turn === undefined ? actorLimits.timeoutMsMax : 0)
+  if (nowMs - attempt.sinceMs < limitMs || (turn === undefined && actor.lastWrite !== undefined)) return
+  const error = methodTimeout(actor.id, request?.method ?? 'wake', limitMs)
+  silo.warn('an actor method timed out and was abandoned', error, { id: actor.id })
+  attempt.stop = { error, atMs: nowMs }
+  if (!isReader) silo.catalog.apply(actor, 'timeOut')
+  if (turn === undefined) silo.attempts.end(attempt, true, error)
+  else Turn.lose(turn, lostChanges(actor.id, error.message))
+}
+
+/** False if nothing is running that `by` can stop. */
+function interrupt(silo: Silo, actor: Activation, by: Request): boolean {
+  const { attempt } = actor
+  if (attempt?.turn === undefined || attempt.request === undefined) return false
+  const { method, input } = attempt.request
+  if (method === builtIn.destroy || method === builtIn.recordFailure) return false
+  const isFindingTimer = method === builtIn.fireTimer && (input as Firing).timer === undefined
+  if (isFindingTimer && by.method === builtIn.cancel) return false
+  attempt.stop = { error: cancellation(actor.id, method), atMs: attempt.stop?.atMs ?? silo.nowMs }
+  silo.catalog.apply(actor, 'cancel')
+  Turn.lose(attempt.turn, attempt.stop.error)
+  return true
+}

@@ -1,0 +1,135 @@
+import type { Request } from '../actor-parts.ts'
+import type { Silo } from '../hosting/silo.ts'
+import type { Partition } from '../placement/partition.ts'
+import { TimeSlices } from '../placement/time-slices.ts'
+import { type ActivationEffect, type ActivationEvent, nextActivation } from './activation-phases.ts'
+import { Activation } from './activation.ts'
+import { Loader } from './loader.ts'
+import { Packer } from './packer.ts'
+import { runSleep } from './wake-and-sleep.ts'
+
+/** So many go to sleep in one turn of the event loop, at most. */
+const sleepsMax = 500
+/** So few awake actors do not burden the garbage collector. */
+const unpackedMax = 2_000
+
+/** The activations of one host. It creates them, moves them through their phases, and deactivates idle ones. */
+export class Catalog {
+  readonly packer: Packer
+  readonly loader: Loader
+  readonly #silo: Silo
+  /** In the order of the ticks of their last use. */
+  readonly #actors = new Map<string, Activation>()
+  #tick = 0
+
+  constructor(silo: Silo) {
+    this.#silo = silo
+    this.packer = new Packer(silo.parts)
+    this.loader = new Loader(silo)
+  }
+
+  get size(): number {
+    return this.#actors.size
+  }
+
+  get(id: string): Activation | undefined {
+    return this.#actors.get(id)
+  }
+
+  /** Starts to activate the request's actor. */
+  create(request: Request, partition: Partition): void {
+    const { kind, dispatcher, settings } = this.#silo
+    const actor = new Activation(request.id, partition, kind.defaults, this.#tick)
+    // First, because a `sleep` function may call this very actor.
+    this.#actors.set(actor.id, actor)
+    dispatcher.mailboxes.add(actor, request)
+    this.loader.add(actor)
+    const excess = this.size - settings.awakeMax
+    // Several at once: the search for the oldest passes the gaps that the last ones left.
+    const spare = Math.min(256, Math.floor(settings.awakeMax / 100))
+    if (excess > 0) this.#collectOldest(excess + spare, this.#tick, 1_000)
+  }
+
+  touch(actor: Activation): void {
+    if (actor.usedTick === this.#tick) return
+    actor.usedTick = this.#tick
+    this.#actors.delete(actor.id)
+    this.#actors.set(actor.id, actor)
+  }
+
+  /** The only place that changes an activation's phase. An eviction fails waiting calls with `error`, or has them sent again. */
+  apply(actor: Activation, event: ActivationEvent, error?: unknown): void {
+    const { phase, effects } = nextActivation(actor.phase, event)
+    actor.phase = phase
+    if (effects.length > 0) for (const effect of effects) this.#perform(actor, effect, error)
+  }
+
+  tick(idleTicks: number): void {
+    this.#collectIdle(++this.#tick - idleTicks - 1)
+    this.packer.tick(this.#tick)
+  }
+
+  /** For released partitions, whose writes must have been stored. Stragglers lose only their mailboxes. */
+  async deactivateAll(partitions: readonly Partition[]): Promise<void> {
+    const released = new Set(partitions)
+    const actors = [...this.#actors.values()].filter(({ partition }) => released.has(partition))
+    await new TimeSlices(this.#silo.world).forEach(actors, (actor) => {
+      if (!actor.isStraggler) this.apply(actor, 'deactivate')
+      else for (const request of this.#silo.dispatcher.mailboxes.takeAll(actor)) request.again(false)
+    })
+  }
+
+  /** False while it still has work. */
+  deactivateIfDone(actor: Activation): boolean {
+    if (actor.isAtRest && !this.#silo.dispatcher.scheduler.has(actor)) this.apply(actor, 'deactivate')
+    return actor.phase === 'gone'
+  }
+
+  close(): void {
+    this.loader.close()
+    for (const actor of this.#actors.values()) this.apply(actor, 'deactivate')
+  }
+
+  #perform(actor: Activation, effect: ActivationEffect, error: unknown): void {
+    switch (effect) {
+      case 'openMailbox':
+        if (this.size > Math.min(unpackedMax, this.#silo.settings.awakeMax / 2)) this.packer.packSoon(actor)
+        return this.#silo.dispatcher.openMailbox(actor)
+      case 'deactivateWhenStored':
+        if (actor.lastWrite === undefined) return this.apply(actor, 'deactivate')
+        return void actor.lastWrite.ended.then(() => this.apply(actor, 'deactivate'))
+      case 'evict':
+        return this.#evict(actor, error)
+      case 'runSleep':
+        return runSleep(this.#silo, actor)
+    }
+  }
+
+  #evict(actor: Activation, error: unknown): void {
+    const { dispatcher, attempts } = this.#silo
+    const waiting = dispatcher.mailboxes.takeAll(actor).concat(dispatcher.scheduler.withdraw(actor))
+    this.#actors.delete(actor.id)
+    this.packer.forget(actor)
+    for (const attempt of actor.attempts) attempts.abandon(attempt)
+    for (const request of waiting) {
+      if (error === undefined) request.again(false)
+      else request.refuse(error)
+    }
+  }
+
+  #collectIdle(usedTickMax: number): void {
+    if (this.#collectOldest(sleepsMax, usedTickMax))
+      this.#silo.world.timers.immediate(() => this.#collectIdle(usedTickMax))
+  }
+
+  /** True if it found that many. */
+  #collectOldest(count: number, usedTickMax: number, maxBusy = 10_000): boolean {
+    let left = count
+    let looks = count + maxBusy
+    for (const actor of this.#actors.values()) {
+      if (left === 0 || looks-- === 0 || actor.usedTick > usedTickMax) break
+      if (this.deactivateIfDone(actor)) left--
+    }
+    return left === 0
+  }
+}

@@ -1,0 +1,166 @@
+import { detached } from '../../../core/base/async-context.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import { actorLimits, builtIn, type Request } from '../actor-parts.ts'
+import { answerProbe } from '../calling/call-cycles.ts'
+import type { Silo } from '../hosting/silo.ts'
+import type { Partition } from '../placement/partition.ts'
+import { isLongCall, keptKeyOf, KeptResults } from '../receipts/kept-keys.ts'
+import { outcomeName, recordedAnswer } from '../receipts/outcomes.ts'
+import { receiptName } from '../receipts/receipts.ts'
+import { servesReaders } from './activation-phases.ts'
+import type { Activation } from './activation.ts'
+import { cancel, stopForDestroy } from './cancellation.ts'
+import { Mailboxes } from './mailboxes.ts'
+import { Scheduler } from './scheduler.ts'
+
+const builtInMark = builtIn.cancel.charCodeAt(0)
+
+/** Takes a request to its actor's next attempt: past admission, the mailbox, and the check whether it has run before. */
+export class Dispatcher {
+  readonly scheduler: Scheduler
+  readonly mailboxes: Mailboxes
+  readonly #silo: Silo
+  readonly #kept: KeptResults
+
+  constructor(silo: Silo) {
+    this.#silo = silo
+    this.#kept = new KeptResults(silo)
+    this.scheduler = new Scheduler(silo.parts, {
+      isBehind: () => silo.writer.isBehind || silo.attempts.pacer.isAhead,
+      start: (actor, request) => this.#start(actor, request),
+    })
+    this.mailboxes = new Mailboxes(silo.world.clock, this.scheduler.queue.place)
+  }
+
+  deliver(request: Request, partition: Partition): void {
+    const { catalog } = this.#silo
+    const actor = catalog.get(request.id)
+    const isOrdinary = !request.isRepeat && request.method.charCodeAt(0) !== builtInMark
+    if (!isOrdinary && this.#bypassesMailbox(actor, partition, request)) return
+    if (partition.store.isStalled) return request.again(false)
+    const overload = this.#overload(actor)
+    if (overload !== undefined) return this.#shed(request, overload)
+    if (actor === undefined) return catalog.create(request, partition)
+    catalog.touch(actor)
+    if (actor.phase === 'activating') this.mailboxes.add(actor, request)
+    else this.#schedule(actor, request)
+  }
+
+  /** For a partition that has been handed over. A straggler can still be read and cancelled. */
+  deliverLate(request: Request): void {
+    const { catalog, attempts, lease } = this.#silo
+    const actor = catalog.get(request.id)
+    if (actor?.isStraggler !== true || actor.attempt === undefined) return request.again(false)
+    if (this.#bypassesMailbox(actor, actor.partition, request)) return
+    if (this.#isReader(actor, request) && lease.isValid) attempts.start(actor, request, true)
+    else request.again(false)
+  }
+
+  /** Schedules the requests that have waited for the activation. */
+  openMailbox(actor: Activation): void {
+    for (const request of this.mailboxes.takeAll(actor)) {
+      if (request.deadlineMs <= this.#silo.nowMs || actor.phase === 'gone') request.again(false)
+      else this.#schedule(actor, request)
+    }
+  }
+
+  runQueued(actor: Activation): void {
+    while (actor.phase === 'idle' && actor.mailbox !== undefined) {
+      const request = this.mailboxes.next(actor)
+      if (request !== undefined) this.#run(actor, request)
+    }
+  }
+
+  /** Handles resends, stops and probes, which must not wait for the running method. True if the request needs nothing more. */
+  #bypassesMailbox(actor: Activation | undefined, { receipts }: Partition, request: Request): boolean {
+    const { method, isRepeat } = request
+    if (isRepeat || method === builtIn.cancel) {
+      const outcome = receipts.get(outcomeName(request))
+      if (outcome !== undefined) this.#silo.writer.answer(actor, recordedAnswer(request, outcome))
+      if (outcome !== undefined || this.#silo.attempts.rejoin(actor, request)) return true
+    }
+    if (method === builtIn.cancel) cancel(this.#silo, actor, request)
+    if (method === builtIn.probe) answerProbe(this.#silo, actor, request)
+    if (method === builtIn.destroy && actor !== undefined) stopForDestroy(this.#silo, actor, request)
+    return method === builtIn.cancel || method === builtIn.probe
+  }
+
+  #isReader(actor: Activation, { method, mailKey }: Request): boolean {
+    const { readOnly } = this.#silo.kind
+    return readOnly.size > 0 && readOnly.has(method) && mailKey === undefined && servesReaders(actor.phase)
+  }
+
+  #overload(actor: Activation | undefined): string | undefined {
+    const { callsMax, mailboxMax, unstoredBytesMax } = actorLimits
+    const { writer } = this.#silo
+    if (this.mailboxes.count + this.scheduler.queue.waiting + writer.waitingCount >= callsMax)
+      return `${callsMax} calls are already waiting at the actor's host; retry later`
+    if (writer.unstoredBytes >= unstoredBytesMax)
+      return `${unstoredBytesMax} bytes of actors' changes are waiting to be stored; retry later`
+    if ((actor?.mailbox?.length ?? 0) >= mailboxMax)
+      return `${mailboxMax} calls are already waiting for the actor '${actor?.id}'; retry later`
+    return undefined
+  }
+
+  #shed(request: Request, message: string): void {
+    const { place } = this.scheduler.queue
+    place.countShed(this.#silo.nowMs)
+    request.refuse(refusal('overloaded', message, { place: place.name, retryAfterMs: 1_000 }))
+  }
+
+  /** A tell is durable and must never be shed. Its backlog waits in the store. */
+  #schedule(actor: Activation, request: Request): void {
+    if (request.mailKey !== undefined || this.scheduler.tryEnter(request)) this.#start(actor, request)
+    else this.scheduler.wait(actor, request, this.#silo.attempts.depth > 0)
+  }
+
+  #start(actor: Activation, request: Request): void {
+    const isBusy = actor.phase !== 'idle' || actor.mailbox !== undefined
+    if (isBusy && !this.#isReader(actor, request)) return this.mailboxes.add(actor, request)
+    this.#run(actor, request)
+    if (actor.mailbox !== undefined) this.runQueued(actor)
+  }
+
+  #run(actor: Activation, request: Request, isLookedUp = false): void {
+    const { attempts, lease, shutdown } = this.#silo
+    // While the lease holds, no other host can have changed the actor. So a read needs no store.
+    if (!actor.partition.isOpen || !lease.isValid) return request.again(false)
+    if (shutdown?.admits(request) === false) return request.again(false)
+    if (this.#isReader(actor, request)) attempts.start(actor, request, true)
+    else if (request.isRepeat || request.key !== undefined) this.#runOnce(actor, request, isLookedUp)
+    else attempts.start(actor, request, false)
+  }
+
+  #runOnce(actor: Activation, request: Request, isLookedUp: boolean): void {
+    const { partition } = actor
+    for (const name of request.isRepeat
+      ? [outcomeName(request), receiptName(request)]
+      : [receiptName(request)]) {
+      const text = partition.receipts.get(name)
+      if (text !== undefined) return this.#silo.writer.answer(actor, recordedAnswer(request, text))
+      const unread = partition.receipts.unreadWith(name)
+      if (unread !== undefined) return this.#lookUp(actor, request, () => unread.read(), isLookedUp)
+    }
+    const isNew = isLookedUp || (!request.isRepeat && isLongCall(request))
+    const keptKey = isNew ? undefined : keptKeyOf(this.#silo.kind, request)
+    if (keptKey === undefined) this.#silo.attempts.start(actor, request, false)
+    else this.#lookUp(actor, request, () => this.#kept.get(partition, keptKey), true)
+  }
+
+  /** The actor is busy meanwhile, so no call overtakes this one or stores the same key. */
+  #lookUp(actor: Activation, request: Request, find: () => Promise<unknown>, isLookedUp: boolean): void {
+    const { catalog, attempts, writer } = this.#silo
+    catalog.apply(actor, 'start')
+    const attempt = attempts.add(actor, request)
+    const end = (found: unknown, error?: unknown): void => {
+      if (!attempts.remove(attempt)) return
+      catalog.apply(actor, 'finish')
+      if (request.deadlineMs <= this.#silo.nowMs) request.again(false)
+      else if (error !== undefined) request.refuse(error)
+      else if (typeof found === 'string') writer.answer(actor, recordedAnswer(request, found))
+      else this.#run(actor, request, isLookedUp)
+      this.runQueued(actor)
+    }
+    detached(find).then(end, (error: unknown) => end(undefined, error))
+  }
+}

@@ -1,0 +1,164 @@
+import { AdmissionQueue } from '../../../core/admission/admission-queue.ts'
+import { byteStringFromText, textFromBytes } from '../../../core/base/bytes.ts'
+import { parseExactJson } from '../../../core/base/exact-json.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import type { KeyValue } from '../../../core/contracts/store.ts'
+import { type AnyState, frozenJson } from '../actor-kind.ts'
+import type { Silo } from '../hosting/silo.ts'
+import { inTraceOf } from '../storage/batch-trace.ts'
+import { Batcher, beatsMs } from '../storage/batcher.ts'
+import { type PartitionStore, readInGroups } from '../storage/partition-store.ts'
+import type { Activation } from './activation.ts'
+import type { OtherVersion } from './migration.ts'
+import { failWake, wake } from './wake-and-sleep.ts'
+
+/** A home that takes longer does not hold up the actors of the others. */
+const slowHomeMs = 250
+/** A transaction loads only a few dozen actors, and after a takeover nearly every call wakes one. */
+const lanes = 8
+
+/** Reads the parts of waking actors, many in one transaction. The rest wait for admission, as after a takeover. */
+export class Loader {
+  readonly #silo: Silo
+  readonly #batcher: Batcher<Activation>
+  readonly #queue: AdmissionQueue
+
+  constructor(silo: Silo) {
+    this.#silo = silo
+    const { txnOperationsMax } = silo.limits
+    const fullCount = Math.max(1, Math.floor(txnOperationsMax / Math.max(1, silo.kind.parts.size)))
+    this.#batcher = new Batcher({
+      world: silo.world,
+      lanes,
+      fullCount,
+      lingerMs: (silo.settings.lingerMs ?? beatsMs.short) / 2,
+      leader: () => silo.writer.beat,
+      fit: () => {
+        const former = this.#formerParts()
+        return former === undefined
+          ? fullCount
+          : Math.max(1, Math.floor(txnOperationsMax / (silo.kind.parts.size + former.length + 1)))
+      },
+      run: async (actors) => {
+        const waking = actors.filter(({ phase }) => phase === 'activating')
+        await readInGroups(silo, waking, slowHomeMs, (some, store) => this.#load(some, store))
+        for (let left = actors.length; left > 0; left--) this.#queue.leave()
+      },
+    })
+    this.#queue = new AdmissionQueue(silo.world, {
+      place: `actors ${silo.kind.name} waking`,
+      concurrency: 2 * lanes * fullCount,
+      sliceMs: Infinity,
+    })
+  }
+
+  add(actor: Activation): void {
+    if (this.#queue.tryEnter()) return this.#batcher.add(actor)
+    this.#queue.wait({
+      caller: actor.mailbox?.[0]?.caller,
+      isFinishing: actor.mailbox?.[0]?.mailKey !== undefined,
+      get deadlineMs() {
+        return actor.mailbox?.at(-1)?.deadlineMs
+      },
+      start: () => this.#batcher.add(actor),
+      refuse: (error) => failWake(this.#silo, actor, error.code === 'overloaded' ? error : undefined),
+    })
+  }
+
+  close(): void {
+    this.#batcher.clear()
+    this.#queue.refuseAll(refusal('closed', 'the actor host has stopped'))
+  }
+
+  async #load(actors: readonly Activation[], store: PartitionStore): Promise<void> {
+    const former = this.#formerParts()
+    const keys = actors.flatMap((actor) => this.#keysOf(actor, former))
+    const requests = () => actors.flatMap(({ mailbox = [] }) => mailbox)
+    const found = await inTraceOf(requests, () => readTogether(store, keys)).catch(() => undefined)
+    const partCount = keys.length / actors.length
+    for (const [index, actor] of actors.entries()) {
+      if (actor.phase !== 'activating') continue
+      let state: AnyState
+      let other: OtherVersion | undefined
+      try {
+        // One actor that is too large or forbidden does not keep the others asleep.
+        const kvs =
+          found?.slice(index * partCount, (index + 1) * partCount) ??
+          (await readSingly(store, this.#keysOf(actor, former)))
+        state = this.#stateOf(kvs)
+        other = former && this.#otherVersion(kvs, former)
+      } catch (error) {
+        failWake(this.#silo, actor, error)
+        continue
+      }
+      wake(this.#silo, actor, state, other)
+    }
+  }
+
+  /** The fields that a migration may need. `undefined` while no host has had a version, so that most types read nothing extra. */
+  #formerParts(): string[] | undefined {
+    const { kind } = this.#silo
+    const { version = 1, parts = [] } = this.#silo.view.schema ?? {}
+    return Math.max(version, kind.version) === 1 ? undefined : parts.filter((part) => !kind.parts.has(part))
+  }
+
+  #keysOf({ id, partition }: Activation, former: readonly string[] | undefined): string[] {
+    const { parts, prefix, keys } = this.#silo.kind
+    const bytes = byteStringFromText(id)
+    const own = [...parts.values()].map((start) => start + bytes)
+    if (former === undefined) return own
+    return [
+      ...own,
+      ...former.map((part) => byteStringFromText(`${prefix}${part}/${id}`)),
+      keys.data(partition.index, id, 'version'),
+    ]
+  }
+
+  #otherVersion(kvs: readonly (KeyValue | undefined)[], parts: readonly string[]): OtherVersion | undefined {
+    const { kind } = this.#silo
+    const stamp = kvs.at(-1)
+    const version = stamp === undefined ? 1 : Number(valueOf(stamp))
+    if (version === kind.version || kvs.every((kv) => kv === undefined)) return undefined
+    const former = parts.flatMap((part, index) => {
+      const kv = kvs[kind.parts.size + index]
+      return kv === undefined ? [] : [[part, valueOf(kv)] as const]
+    })
+    return { version, former: Object.fromEntries(former) }
+  }
+
+  #stateOf(kvs: readonly (KeyValue | undefined)[]): AnyState {
+    const { defaults, parts } = this.#silo.kind
+    if (kvs.every((kv) => kv === undefined)) return defaults
+    const state = { ...defaults }
+    let index = 0
+    for (const part of parts.keys()) {
+      const kv = kvs[index++]
+      if (kv !== undefined) state[part] = valueOf(kv)
+    }
+    return Object.freeze(state)
+  }
+}
+
+/** `undefined` when the reply was cut. */
+async function readTogether(store: PartitionStore, keys: readonly string[]) {
+  if (keys.length === 0) return []
+  const { replies } = await store.read(keys.map((key) => ({ op: 'range', key })))
+  if (replies.some((reply) => reply.op !== 'range' || reply.more)) return undefined
+  return replies.map((reply) => (reply.op === 'range' ? reply.kvs[0] : undefined))
+}
+
+/** Only this host writes these keys, so they need not be read at one revision. */
+function readSingly(store: PartitionStore, keys: readonly string[]): Promise<(KeyValue | undefined)[]> {
+  return Promise.all(keys.map(async (key) => (await store.range({ key })).kvs[0]))
+}
+
+function valueOf({ key, value }: KeyValue): unknown {
+  try {
+    return frozenJson(key, parseExactJson(textFromBytes(value)))
+  } catch {
+    throw refusal(
+      'corrupt',
+      `the actor cannot be loaded, because the value of ${key} is not JSON; repair that key or destroy the actor`,
+    )
+  }
+}

@@ -1,0 +1,80 @@
+import { byteStringFromText } from '../../../core/base/bytes.ts'
+import { objectFromBytes } from '../../../core/base/json-bytes.ts'
+import { putJson, readKeys, writtenAt } from '../../../core/block/key-operations.ts'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import type { Operation } from '../../../core/contracts/store.ts'
+import type { PartsRecord, SchemaRecord } from '../actor-keys.ts'
+import type { AnyState } from '../actor-kind.ts'
+import type { Silo } from '../hosting/silo.ts'
+import { Turn } from '../methods/turn.ts'
+import type { Activation } from './activation.ts'
+
+/** Stored state of another version than this host's. */
+export interface OtherVersion {
+  readonly version: number
+  /** Stored fields that this host's definition lacks. */
+  readonly former: AnyState
+}
+
+/** Runs the user's migration, and returns its changes. */
+export async function migrated(
+  actor: Activation,
+  silo: Silo,
+  { version, former }: OtherVersion,
+): Promise<Turn> {
+  const { kind } = silo
+  const stored = Object.freeze({ ...actor.state, ...former })
+  const state = await Promise.resolve(kind.migrate?.(stored, version))
+  if (typeof state !== 'object' || state === null)
+    throw invalidArgument('the result of migrate', state, 'an object with the fields of the state')
+  const turn = new Turn(actor, silo)
+  for (const [part, value] of Object.entries(state))
+    if (!Object.hasOwn(former, part) && value !== actor.state[part]) turn.set(part, value)
+  const draft = Turn.draft(turn)
+  const write = draft.owner.change('the migrated state')
+  for (const part of Object.keys(former))
+    write.put(byteStringFromText(`${kind.prefix}${part}/${actor.id}`), undefined)
+  draft.stampVersion(write)
+  return turn
+}
+
+/** Makes every later owner read the version of each actor that it loads, which tells of a redo log. */
+export async function enableVersions(silo: Silo): Promise<void> {
+  await silo.insist(() => updateSchema(silo, 2, [], silo.signal))
+  // A host that has been replaced meanwhile learns of that first.
+  await silo.until(() => hasVersions(silo))
+}
+
+export function hasVersions(silo: Silo): boolean {
+  return (silo.view.schema?.version ?? 1) > 1
+}
+
+/** Records a version and this host's fields along with `writes`, so that any later owner of an actor knows of them. */
+export async function updateSchema(
+  { store, kind }: Silo,
+  minVersion: number,
+  writes: readonly Operation[],
+  signal: AbortSignal,
+): Promise<void> {
+  const { keys } = kind
+  for (;;) {
+    const [first, latest] = await readKeys(store, [keys.parts, keys.schema], { signal })
+    const initial = (first && objectFromBytes<PartsRecord>(first.value)?.parts) ?? [...kind.parts.keys()]
+    const known = { version: 1, parts: initial, ...(latest && objectFromBytes<SchemaRecord>(latest.value)) }
+    const parts = [...new Set([...known.parts, ...initial, ...kind.parts.keys()])]
+    const version = Math.max(known.version, minVersion)
+    const then = [...writes]
+    if (first === undefined) then.push(putJson(keys.parts, { parts: initial } satisfies PartsRecord))
+    if (
+      version > known.version ||
+      parts.length > known.parts.length ||
+      (latest === undefined && parts.length > kind.parts.size)
+    )
+      then.push(putJson(keys.schema, { version, parts } satisfies SchemaRecord))
+    const compare = [
+      writtenAt(keys.parts, first?.modRevision ?? 0),
+      writtenAt(keys.schema, latest?.modRevision ?? 0),
+    ]
+    if ((await store.txn({ compare, then }, { signal })).succeeded) return
+  }
+}

@@ -1,0 +1,121 @@
+// Finds actors that await each other, by edge chasing (Chandy, Misra and Haas). A method that blocks others sends a probe
+// along each call that it awaits. If a probe comes back through a call that the method blocks, that call fails.
+import type { Store } from '../../../core/contracts/store.ts'
+import type { Activation } from '../activation/activation.ts'
+import type { Attempt, Attempts } from '../activation/attempts.ts'
+import { builtIn, type Request } from '../actor-parts.ts'
+import type { Silo } from '../hosting/silo.ts'
+import { hasMethod } from '../legacy/older-peers.ts'
+import { callCycle } from '../methods/method-errors.ts'
+import type { Call } from './call.ts'
+import type { Caller } from './caller.ts'
+
+/** The calls that an attempt awaits. */
+export interface Waits {
+  /** Unique among all processes. */
+  readonly name: string
+  readonly calls: Map<Call, Caller>
+  /** The origins of the probes that it has passed on in this round. */
+  readonly origins: Set<string>
+}
+
+interface Probe {
+  readonly origin: string
+  /** The call that it follows. */
+  readonly serial: string
+  readonly path: readonly string[]
+}
+
+/** A call may be racing a timer of the user's, which would end the cycle. So it counts only after this time. */
+const graceMs = 10_000
+const roundMs = 900
+const maxPath = 64
+const graphs = new WeakMap<Store, CallGraph>()
+
+/** Which running methods await which calls, across the actor types of one client. It does no work for calls below `graceMs`. */
+export class CallGraph {
+  readonly callers = new Set<Caller>()
+  readonly hosts = new Set<Attempts>()
+  #roundMs = -Infinity
+
+  static of(store: Store): CallGraph {
+    if (!graphs.has(store)) graphs.set(store, new CallGraph())
+    return graphs.get(store) as CallGraph
+  }
+
+  findCycles(nowMs: number): void {
+    if (nowMs - this.#roundMs < roundMs) return
+    this.#roundMs = nowMs
+    const slow = new Map<string | null, Attempt>()
+    for (const attempt of [...this.hosts].flatMap(({ running }) => [...running])) {
+      const { actor, request, sinceMs, ended } = attempt
+      if (ended === undefined || nowMs - sinceMs <= graceMs) continue
+      const { name, origins } = (attempt.waits ??= waitsOf(`${request?.serial()}@${sinceMs}`, ended))
+      slow.set(name, attempt)
+      origins.clear()
+      if (actor.mailbox !== undefined || actor.isStraggler) sendProbes(attempt, name, [])
+    }
+    for (const caller of slow.size === 0 ? [] : this.callers)
+      for (const call of caller.calls.unordered())
+        call.inspect(graceMs, nowMs, () => {
+          const { waits, turn } = slow.get(awaitingFunctions().find((name) => slow.has(name)) ?? null) ?? {}
+          const { timeoutMs, signal } = call.options ?? {}
+          const endsByItself = timeoutMs !== undefined || (signal !== undefined && signal !== turn?.signal)
+          if (!endsByItself) waits?.calls.set(call, caller)
+        })
+  }
+}
+
+/** Answers true for a cycle, since a call to a straggler waits at its caller, and must fail there. */
+export function answerProbe({ dispatcher }: Silo, actor: Activation | undefined, request: Request): void {
+  const { origin, serial, path } = (request.input ?? {}) as Probe
+  const isFollowed = (each: Request | undefined): boolean => each?.serial() === serial
+  const serving = actor?.attempts.find((each) => isFollowed(each.request))
+  const attempt = serving ?? actor?.attempt
+  if (actor === undefined || attempt?.waits === undefined || !Array.isArray(path))
+    return request.succeed(undefined, undefined)
+  const isBlocked = serving === undefined && (actor.isStraggler || actor.mailbox?.some(isFollowed) === true)
+  const isCycle = isBlocked && attempt.waits.name === origin && attempt.stop === undefined
+  if (isCycle) for (const call of dispatcher.mailboxes.take(actor, isFollowed)) call.refuse(callCycle(path))
+  else if (isBlocked || serving !== undefined) sendProbes(attempt, origin, path)
+  request.succeed(isCycle, undefined)
+}
+
+/** Awaits the attempt in a function of this name, which then shows in the async stack trace of all that it awaits. */
+function waitsOf(name: string, ended: Promise<void>): Waits {
+  void Object.defineProperty(async () => await ended, 'name', { value: name })()
+  return { name, calls: new Map(), origins: new Set() }
+}
+
+function sendProbes({ waits, stop }: Attempt, origin: string, before: readonly string[]): void {
+  if (waits === undefined || stop !== undefined || waits.origins.has(origin) || before.length >= maxPath)
+    return
+  waits.origins.add(origin)
+  for (const [call, caller] of waits.calls) {
+    if (call.isOver) waits.calls.delete(call)
+    if (call.isOver || caller.view?.hosts.every((host) => hasMethod(host, builtIn.probe)) !== true) continue
+    const path = [...before, `${caller.type}/${call.id}.${call.method}`]
+    const probe: Probe = { origin, serial: call.serial(), path }
+    caller.call(call.id, builtIn.probe, probe, { timeoutMs: graceMs }, true).then(
+      (isCycle) => isCycle === true && !call.isOut && call.refuse(callCycle(path)),
+      // The next round sends another.
+      () => {},
+    )
+  }
+}
+
+/**
+ * The names of the async functions that await the current one, from V8's async stack trace. An `AsyncLocalStorage` would
+ * also name a method that has only started a call in the background, and such a cycle finishes.
+ */
+function awaitingFunctions(): (string | null)[] {
+  const settings = {
+    stackTraceLimit: 200,
+    prepareStackTrace: (_: Error, sites: NodeJS.CallSite[]) => sites.map((site) => site.getFunctionName()),
+  }
+  const saved = Object.keys(settings).map((name) => [name, Reflect.get(Error, name)] as const)
+  for (const [name, value] of Object.entries(settings)) Reflect.set(Error, name, value)
+  const stack: unknown = new Error('probe').stack
+  for (const [name, value] of saved) Reflect.set(Error, name, value)
+  return Array.isArray(stack) ? stack : []
+}

@@ -1,0 +1,53 @@
+import type { ActorKeys } from '../actor-keys.ts'
+import type { Silo } from '../hosting/silo.ts'
+import type { Partition } from '../placement/partition.ts'
+import type { Write } from '../storage/write.ts'
+import { DeliveryLoop } from './delivery-loop.ts'
+import { tellLetter, timerLetter } from './inbound-routes.ts'
+import { Outbox } from './outbox.ts'
+import { Relay } from './relay.ts'
+
+/** Delivers all that commits leave to do: tells, timers, effects, and tells that must reach another home. */
+export class Deliveries {
+  readonly tells: DeliveryLoop
+  readonly outbox: Outbox
+  readonly relay: Relay
+  readonly #effects: DeliveryLoop
+  readonly #loops: readonly DeliveryLoop[]
+  readonly #keys: ActorKeys
+
+  constructor(silo: Silo) {
+    this.#keys = silo.kind.keys
+    this.relay = new Relay(silo)
+    this.outbox = new Outbox(silo)
+    this.tells = new DeliveryLoop(silo, 'mail', (kv) => tellLetter(silo, kv))
+    this.#effects = new DeliveryLoop(silo, 'outbox', (kv) => this.outbox.letterOf(kv))
+    this.#loops = [this.tells, new DeliveryLoop(silo, 'due', (kv) => timerLetter(silo, kv)), this.#effects]
+  }
+
+  /** Looks for the partition's backlog. Call it again when its home changes, or a straggler has arrived. */
+  open(partition: Partition): void {
+    if (!partition.isOpen || !partition.store.isCurrent) return
+    for (const loop of this.#loops) loop.open(partition)
+    void this.relay.open(partition)
+  }
+
+  release(partition: Partition): void {
+    for (const loop of this.#loops) loop.release(partition)
+  }
+
+  /** Call it every second. */
+  tick(): void {
+    for (const loop of this.#loops) loop.tick()
+  }
+
+  /** Tells and timers are reported by the watch instead. */
+  committed({ actor: { partition }, values, revision }: Write): void {
+    for (const [key, value] of values) {
+      if (value === undefined || !key.startsWith(this.#keys.root)) continue
+      const stored = key.startsWith(this.#keys.mail) ? partition.store.keyOf(key) : key
+      if (stored === key) this.#effects.stored(partition, key, value, revision)
+      else this.relay.ring(partition, stored)
+    }
+  }
+}

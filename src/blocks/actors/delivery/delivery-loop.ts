@@ -1,0 +1,334 @@
+import { detached } from '../../../core/base/async-context.ts'
+import { prefixRange } from '../../../core/base/bytes.ts'
+import { AddressedWatch, type Addressee } from '../../../core/block/addressed-watch.ts'
+import { deleteKey } from '../../../core/block/key-operations.ts'
+import { untilBeatMs } from '../../../core/contracts/beat.ts'
+import type { KeyValue, Operation } from '../../../core/contracts/store.ts'
+import type { Activation } from '../activation/activation.ts'
+import { orderOf, sortable, type Tray } from '../actor-keys.ts'
+import { shownMethod } from '../actor-parts.ts'
+import { deadLetterEntries } from '../dead-letters.ts'
+import type { Silo } from '../hosting/silo.ts'
+import type { Partition } from '../placement/partition.ts'
+import type { HomeLink } from '../storage/home-link.ts'
+import { type PartitionStore, readInGroups } from '../storage/partition-store.ts'
+import { DeliveryQueue, type Letter, type Pass } from './delivery-queue.ts'
+
+const pageSize = { min: 64, max: 1_024 }
+const maxRecent = 512
+const maxInFlight = 65_536
+const retryMs = 1_000
+/** Later timers are not even read. */
+const horizonMs = 60_000
+
+/**
+ * Delivers the tells, due timers or effects of a host's partitions. Each is a key that is deleted with its effect, so it
+ * survives any crash. New letters come straight from the commit or the watch. A backlog stays in the store, and is read in passes.
+ */
+export class DeliveryLoop {
+  readonly #silo: Silo
+  readonly #tray: Tray
+  /** `undefined` for a corrupt record. */
+  readonly #letterOf: (kv: KeyValue) => Letter | undefined
+  readonly #root: string
+  readonly #queues = new Map<number, DeliveryQueue>()
+  readonly #due = new Set<DeliveryQueue>()
+  readonly #watches = new Map<HomeLink, AddressedWatch>()
+  #inFlight = 0
+  #isReading = false
+
+  constructor(silo: Silo, tray: Tray, letterOf: (kv: KeyValue) => Letter | undefined) {
+    this.#silo = silo
+    this.#tray = tray
+    this.#letterOf = letterOf
+    this.#root = `${silo.kind.keys.root}${tray}/`
+  }
+
+  /** Call it for each key that a commit has put. */
+  stored({ index }: Partition, key: string, value: Uint8Array, revision: number | undefined): void {
+    const queue = this.#queues.get(index)
+    if (queue === undefined || !key.startsWith(this.#root)) return
+    if (revision === undefined) this.#ring(queue, this.#untilDueMs({ key }))
+    else
+      this.#arrive(queue, {
+        key,
+        value,
+        createRevision: revision,
+        modRevision: revision,
+        version: 1,
+        lease: 0,
+      })
+  }
+
+  release({ index }: Partition): void {
+    const queue = this.#queues.get(index)
+    queue?.watch?.stop()
+    queue?.alarm?.timer.cancel()
+    this.#queues.delete(index)
+  }
+
+  open(partition: Partition): void {
+    const queue = this.#queues.get(partition.index) ?? new DeliveryQueue(partition)
+    this.#queues.set(partition.index, queue)
+    this.#ring(queue)
+    if (queue.watch?.home !== partition.store.home) this.#watch(queue, partition.store.home)
+  }
+
+  /** Call it when letters to an actor have been deleted without a delivery. */
+  forget({ id, partition }: Activation, keys: readonly string[]): void {
+    const queue = this.#queues.get(partition.index)
+    if (queue === undefined) return
+    queue.forget(id, keys)
+    this.#ring(queue)
+  }
+
+  /** Call it every second. */
+  tick(): void {
+    for (const queue of this.#queues.values()) {
+      if (queue.recent.size > 0) queue.recent.clear()
+      this.#resume(queue)
+    }
+  }
+
+  /** A closing host and a stand-in still deliver effects, but start no tells or timers. */
+  #mayDeliver({ partition }: DeliveryQueue): boolean {
+    const { shutdown, parts } = this.#silo
+    return (
+      partition.isOpen && (this.#tray === 'outbox' || (shutdown === undefined && parts.isStandIn !== true))
+    )
+  }
+
+  #watch(queue: DeliveryQueue, home: HomeLink): void {
+    const { world, kind } = this.#silo
+    // A host learns of effects from its commits. Others add one only by replaying, and so deleting, a dead letter.
+    const prefix = this.#tray === 'outbox' ? `${kind.keys.root}dead/` : this.#root
+    const logging = { failure: 'could not watch for messages to actors', subject: { actors: kind.name } }
+    const watch =
+      this.#watches.get(home) ??
+      new AddressedWatch({ store: home.store, world, prefix, hasFolders: true, ...logging })
+    const address = `${prefix}${queue.partition.index}/`
+    const addressee: Addressee = {
+      heard: (event, revision) => {
+        home.saw(revision)
+        if (this.#tray === 'outbox') {
+          if (event.type === 'delete') this.#ring(queue)
+        } else if (event.type === 'put') this.#arrive(queue, event.kv)
+      },
+      missed: (revision) => {
+        home.saw(revision)
+        this.#ring(queue)
+      },
+    }
+    this.#watches.set(home, watch)
+    queue.watch?.stop()
+    queue.watch = { home, stop: () => watch.remove(address, addressee) }
+    watch.add(address, addressee)
+  }
+
+  /** Revisions of different homes or shards cannot be compared, so their letters are always read. */
+  #arrive(queue: DeliveryQueue, kv: KeyValue): void {
+    if (!queue.partition.store.isOrdered || kv.version > 1 || this.#tray === 'due')
+      return this.#ring(queue, this.#untilDueMs(kv))
+    queue.arrive(kv)
+    this.#resume(queue)
+  }
+
+  /** False if the queue must be read. */
+  #deliverArrivals(queue: DeliveryQueue): boolean {
+    if (queue.pass !== undefined) return false
+    const kvs = queue.takeArrivals()
+    if (kvs === undefined || !queue.partition.store.isOrdered) return false
+    const skipped = new Set<string>()
+    queue.forgetDone()
+    for (const kv of kvs) if (!queue.taken.has(kv.key)) this.#take(queue, skipped, kv)
+    return true
+  }
+
+  #untilDueMs({ key }: Pick<KeyValue, 'key'>): number {
+    if (this.#tray !== 'due') return 0
+    return Math.min(horizonMs, Number.parseInt(orderOf(key), 36) - this.#silo.world.clock.wallMs())
+  }
+
+  /** Asks for a pass after the delay. Each pass asks for the next one that it knows of. */
+  #ring(queue: DeliveryQueue, delayMs = 0): void {
+    if (!(delayMs > 0)) {
+      queue.isDirty = true
+      return this.#resume(queue)
+    }
+    const { clock, timers } = this.#silo.world
+    const atMs = clock.monotonicMs() + delayMs
+    if (!this.#mayDeliver(queue) || atMs >= (queue.alarm?.atMs ?? Infinity)) return
+    queue.alarm?.timer.cancel()
+    const ring = (): void => {
+      queue.alarm = undefined
+      this.#ring(queue)
+    }
+    queue.alarm = { atMs, timer: detached(() => timers.after(Math.ceil(delayMs), ring)) }
+  }
+
+  #resume(queue: DeliveryQueue): void {
+    if (!this.#wantsRead(queue) || queue.isReading) return
+    this.#due.add(queue)
+    if (!this.#isReading) detached(() => void this.#readDue())
+  }
+
+  #wantsRead(queue: DeliveryQueue): boolean {
+    const { isDirty, hasArrivals, pass, recent } = queue
+    const hasRoom = recent.size < maxRecent && this.#inFlight < maxInFlight
+    return (isDirty || hasArrivals || pass !== undefined) && hasRoom && this.#mayDeliver(queue)
+  }
+
+  async #readDue(): Promise<void> {
+    const { world, limits, settings, signal } = this.#silo
+    this.#isReading = true
+    // The commit or watch that rang has more letters to report, and must not run their methods.
+    await Promise.resolve()
+    while (this.#due.size > 0 && !signal.aborted) {
+      const queues = [...this.#due].slice(0, limits.txnOperationsMax)
+      for (const queue of queues) this.#due.delete(queue)
+      const wanted = queues.filter((queue) => this.#wantsRead(queue) && !this.#deliverArrivals(queue))
+      await readInGroups(this.#silo, wanted, 0, (some, store) => this.#tryToRead(some, store))
+      await this.#silo.pause(untilBeatMs(world.clock, settings.deliveryLingerMs))
+      for (const queue of queues) this.#resume(queue)
+    }
+    this.#isReading = false
+  }
+
+  async #tryToRead(queues: readonly DeliveryQueue[], store: PartitionStore): Promise<void> {
+    for (const queue of queues) queue.isReading = true
+    try {
+      await this.#read(queues, store)
+    } catch (error) {
+      await this.#silo.report('could not read messages to actors', error)
+      await this.#silo.pause(retryMs)
+    }
+    for (const queue of queues) {
+      queue.isReading = false
+      this.#resume(queue)
+    }
+  }
+
+  async #read(queues: readonly DeliveryQueue[], store: PartitionStore): Promise<void> {
+    const { replies, revision } = await store.read(queues.map((queue) => this.#nextPage(queue)))
+    for (const [index, queue] of queues.entries()) {
+      // The pass may have begun in another home, whose revisions mean nothing here.
+      if (queue.pass?.epoch !== queue.partition.store.epoch) [queue.pass, queue.isDirty] = [undefined, true]
+      const [reply, pass] = [replies[index], queue.pass]
+      if (reply?.op !== 'range' || pass === undefined || !this.#mayDeliver(queue)) continue
+      if (pass.revision === undefined) queue.completeAt = revision
+      const hasMore = this.#takePage(queue, pass, reply.kvs) && reply.more
+      pass.revision ??= revision
+      if (!hasMore) queue.pass = undefined
+    }
+  }
+
+  #nextPage(queue: DeliveryQueue): Operation {
+    const { kind, world } = this.#silo
+    const tray = this.#tray
+    const { key, end } = prefixRange(kind.keys.of(tray, queue.partition.index))
+    queue.forgetDone()
+    if (queue.pass === undefined) {
+      const nowMs = world.clock.monotonicMs()
+      const skipped = new Set(tray === 'outbox' ? [] : queue.partition.elsewhere.keys())
+      queue.isDirty = false
+      queue.pass = {
+        next: key,
+        revision: undefined,
+        epoch: queue.partition.store.epoch,
+        limit: Math.min(pageSize.max, queue.taken.size + pageSize.min),
+        skipped,
+      }
+      this.#ring(queue, Math.min(queue.releaseHolds(nowMs) - nowMs, tray === 'due' ? horizonMs : Infinity))
+    }
+    const { next, limit } = queue.pass
+    const last = tray === 'due' ? key + sortable(Math.ceil(world.clock.wallMs() + horizonMs)) : end
+    return { op: 'range', key: next, end: last > next ? last : `${next}\0`, limit, skipCount: true }
+  }
+
+  /** False if the rest of the queue is not due yet. */
+  #takePage(queue: DeliveryQueue, pass: Pass, kvs: readonly KeyValue[]): boolean {
+    const takenBefore = queue.taken.size
+    for (const kv of kvs) {
+      if (this.#inFlight >= maxInFlight) queue.isDirty = true
+      const waitMs = this.#untilDueMs(kv)
+      if (waitMs > 0) this.#ring(queue, waitMs)
+      if (waitMs > 0 || this.#inFlight >= maxInFlight) return false
+      pass.next = `${kv.key}\0`
+      if (kv.modRevision > (pass.revision ?? Infinity)) queue.isDirty = true
+      else if (!queue.taken.has(kv.key)) this.#take(queue, pass.skipped, kv)
+    }
+    pass.limit = queue.taken.size > takenBefore || kvs.length === 0 ? pageSize.min : pageSize.max
+    return true
+  }
+
+  #take(queue: DeliveryQueue, skipped: Pass['skipped'], kv: KeyValue): void {
+    const { world, kind } = this.#silo
+    const letter = this.#letterOf(kv)
+    if (letter === undefined) {
+      queue.taken.add(kv.key)
+      return world.logger.log('warn', 'a stored message to an actor is corrupt; delete its key', {
+        actors: kind.name,
+        key: kv.key,
+      })
+    }
+    if (!queue.take(letter, skipped)) {
+      queue.completeAt = undefined
+      return
+    }
+    this.#inFlight++
+    letter.deliver({
+      partition: queue.partition,
+      isWithdrawn: () => !this.#mayDeliver(queue) || queue.isHeld(letter),
+      done: () => {
+        queue.attempts.delete(kv.key)
+        this.#end(queue, letter)
+      },
+      later: () => this.#postpone(queue, letter, retryMs),
+      failed: (error) => this.#onFailure(queue, letter, error),
+    })
+  }
+
+  #end(queue: DeliveryQueue, letter: Letter): void {
+    this.#inFlight--
+    if (queue.end(letter)) queue.isDirty = true
+    this.#resume(queue)
+  }
+
+  #postpone(queue: DeliveryQueue, letter: Letter, delayMs: number): void {
+    queue.hold(letter, this.#silo.world.clock.monotonicMs() + delayMs)
+    this.#end(queue, letter)
+    this.#ring(queue, delayMs)
+  }
+
+  #onFailure(queue: DeliveryQueue, letter: Letter, error: unknown): void {
+    const { kind } = this.#silo
+    if (queue.isHeld(letter) || !queue.partition.isOpen) return this.#postpone(queue, letter, retryMs)
+    const { attempts, delayMs, isCounted } = kind.retry.after(queue.attempts.get(letter.kv.key) ?? 0, error)
+    queue.attempts.set(letter.kv.key, attempts)
+    const what = this.#tray === 'outbox' ? "an actor's effect" : 'a message to an actor'
+    const message = `could not deliver ${what}; ${delayMs === undefined ? 'moving it to the dead letters' : 'retrying'}`
+    const target = { [this.#tray === 'outbox' ? 'target' : 'method']: shownMethod(letter.target) }
+    if (isCounted) this.#silo.warn(message, error, { id: letter.actor, ...target, attempts })
+    if (delayMs !== undefined) return this.#postpone(queue, letter, delayMs)
+    queue.hold(letter, Infinity)
+    detached(() => void this.#bury(queue, letter, attempts, error))
+  }
+
+  async #bury(queue: DeliveryQueue, letter: Letter, attempts: number, error: unknown): Promise<void> {
+    const { index, store } = queue.partition
+    const { kv } = letter
+    const failure = { ...letter, attempts, error, tray: this.#tray }
+    try {
+      const entries = deadLetterEntries(this.#silo, index, orderOf(kv.key), kv.value, failure)
+      await store.write({
+        compare: [store.isWaiting(kv)],
+        then: [deleteKey(kv.key), ...entries.map(([key, value]) => ({ op: 'put', key, value }) as const)],
+      })
+      queue.attempts.delete(kv.key)
+      this.#postpone(queue, letter, 0)
+    } catch (cause) {
+      void this.#silo.report("could not store an actor's dead letter", cause)
+      this.#postpone(queue, letter, horizonMs)
+    }
+  }
+}

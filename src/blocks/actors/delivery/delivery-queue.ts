@@ -1,0 +1,182 @@
+import type { KeyValue } from '../../../core/contracts/store.ts'
+import type { Timer } from '../../../core/contracts/world.ts'
+import type { Failure } from '../dead-letters.ts'
+import type { Partition } from '../placement/partition.ts'
+import type { HomeLink } from '../storage/home-link.ts'
+
+/** A key that waits for delivery. */
+export interface Letter extends Pick<Failure, 'actor' | 'type' | 'target' | 'input'> {
+  readonly kv: KeyValue
+  /** The letters of one actor and flow are delivered in order. `''` is ordered with all of the actor's flows. */
+  readonly flow: string
+  deliver(delivery: Delivery): void
+}
+
+/** One attempt at a letter. It ends with exactly one of `done`, `later` and `failed`. */
+export interface Delivery {
+  readonly partition: Partition
+  /** It must not start any more. */
+  readonly isWithdrawn: () => boolean
+  /** Its key has been deleted. */
+  readonly done: () => void
+  /** It did not start, so no attempt is counted. */
+  readonly later: () => void
+  readonly failed: (error: unknown) => void
+}
+
+/** A flow waits until the letter at `key` can be tried again. */
+interface Hold {
+  readonly key: string
+  readonly untilMs: number
+}
+
+interface Account {
+  readonly inFlight: Set<Letter>
+  readonly holds: Map<string, Hold>
+  /** Some of its letters were left in the store, because too many were in flight. */
+  hasBacklog: boolean
+}
+
+/** One scan of a queue from its first key to its last. */
+export interface Pass {
+  next: string
+  /** Of its first read. Newer keys wait for the next pass, since an earlier one of their flow may be behind the cursor. */
+  revision: number | undefined
+  /** Of the partition's store when the pass began. */
+  readonly epoch: number | undefined
+  limit: number
+  /** Actors whose letters this pass leaves alone. */
+  readonly skipped: Set<string>
+}
+
+const maxPerActor = 1_024
+const maxArrivedBytes = 64 * 1024
+
+/** Which letters of one partition are in flight or must wait. All others are only in the store. */
+export class DeliveryQueue {
+  readonly partition: Partition
+  /** Keys that a read may still find, and that must not be delivered again. */
+  readonly taken = new Set<string>()
+  /** Those of them that no read will find that starts from now on. */
+  readonly done: string[] = []
+  /** In flight for less than a second. Slow letters must not use up the room of other actors. */
+  readonly recent = new Set<Letter>()
+  readonly attempts = new Map<string, number>()
+  pass: Pass | undefined
+  /** Another pass must follow this one. */
+  isDirty = false
+  /** The last pass took every letter up to this revision. `undefined` if some may be waiting in the store. */
+  completeAt: number | undefined
+  isReading = false
+  watch: { readonly home: HomeLink; stop(): void } | undefined
+  alarm: { readonly atMs: number; readonly timer: Timer } | undefined
+  readonly #accounts = new Map<string, Account>()
+  /** New letters that a commit or the watch has reported with their contents. */
+  #arrived: KeyValue[] = []
+  #arrivedBytes = 0
+
+  constructor(partition: Partition) {
+    this.partition = partition
+  }
+
+  get hasArrivals(): boolean {
+    return this.#arrived.length > 0
+  }
+
+  arrive(kv: KeyValue): void {
+    this.#arrivedBytes += kv.key.length + kv.value.length
+    if (this.#arrivedBytes > maxArrivedBytes) this.isDirty = true
+    else this.#arrived.push(kv)
+  }
+
+  /** Call it between passes. Returns the letters that a pass would add, or `undefined` if only a pass can tell. */
+  takeArrivals(): KeyValue[] | undefined {
+    const [arrived, { completeAt }] = [this.#arrived, this]
+    this.#arrived = []
+    this.#arrivedBytes = 0
+    if (this.isDirty || completeAt === undefined || this.partition.elsewhere.size > 0) return undefined
+    // A report can come after a pass has delivered its letter.
+    return arrived.filter((kv) => kv.modRevision > completeAt).sort((a, b) => (a.key < b.key ? -1 : 1))
+  }
+
+  /** Call it while no read is in flight. */
+  forgetDone(): void {
+    for (const key of this.done.splice(0)) this.taken.delete(key)
+  }
+
+  /** False if the letter must stay in the store for now. */
+  take(letter: Letter, skipped: Pass['skipped']): boolean {
+    if (skipped.has(letter.actor) || this.isHeld(letter)) return false
+    const account = this.#accountOf(letter)
+    if (account.inFlight.size >= maxPerActor) {
+      account.hasBacklog = true
+      skipped.add(letter.actor)
+      return false
+    }
+    account.inFlight.add(letter)
+    this.recent.add(letter)
+    this.taken.add(letter.kv.key)
+    return true
+  }
+
+  /** True if it is time to read more of its actor's letters. */
+  end(letter: Letter): boolean {
+    const account = this.#accountOf(letter)
+    account.inFlight.delete(letter)
+    this.recent.delete(letter)
+    this.done.push(letter.kv.key)
+    if (account.inFlight.size + account.holds.size === 0) this.#accounts.delete(letter.actor)
+    if (!account.hasBacklog || account.inFlight.size > maxPerActor / 2) return false
+    account.hasBacklog = false
+    return true
+  }
+
+  /** This letter, or an earlier one of its flow, waits for a retry. */
+  isHeld({ actor, flow, kv }: Letter): boolean {
+    const holds = this.#accounts.get(actor)?.holds
+    if (holds === undefined || holds.size === 0) return false
+    const relevant = flow === '' ? [...holds.values()] : [holds.get(flow), holds.get('')]
+    return relevant.some((hold) => hold !== undefined && hold.key <= kv.key)
+  }
+
+  hold(letter: Letter, untilMs: number): void {
+    const { holds } = this.#accountOf(letter)
+    const { key } = letter.kv
+    if (key <= (holds.get(letter.flow)?.key ?? key)) holds.set(letter.flow, { key, untilMs })
+  }
+
+  /** For deleted letters. A read in flight may still find them, and their flows need not wait for their retries. */
+  forget(actor: string, keys: readonly string[]): void {
+    for (const key of keys) {
+      this.taken.add(key)
+      this.done.push(key)
+      this.attempts.delete(key)
+    }
+    const holds = this.#accounts.get(actor)?.holds
+    for (const [flow, { key }] of holds ?? []) if (keys.includes(key)) holds?.set(flow, { key, untilMs: 0 })
+  }
+
+  /** Call it only between passes. Returns when to call it again. */
+  releaseHolds(nowMs: number): number {
+    let nextMs = Infinity
+    if (this.#accounts.size === 0) this.attempts.clear()
+    for (const [actor, { holds, inFlight }] of this.#accounts) {
+      for (const [flow, { key, untilMs }] of holds) {
+        // A later letter that is still in a mailbox would overtake the retry.
+        const isBehind = (each: Letter): boolean =>
+          each.kv.key >= key && (flow === '' || each.flow === '' || each.flow === flow)
+        if (untilMs > nowMs) nextMs = Math.min(nextMs, untilMs)
+        else if ([...inFlight].some(isBehind)) nextMs = Math.min(nextMs, nowMs + 1_000)
+        else holds.delete(flow)
+      }
+      if (holds.size + inFlight.size === 0) this.#accounts.delete(actor)
+    }
+    return nextMs
+  }
+
+  #accountOf({ actor }: Letter): Account {
+    const account = this.#accounts.get(actor) ?? { inFlight: new Set(), holds: new Map(), hasBacklog: false }
+    this.#accounts.set(actor, account)
+    return account
+  }
+}

@@ -1,0 +1,110 @@
+// Tells and due timers become requests to their actor. Its commit deletes their key.
+import { objectFromBytes } from '../../../core/base/json-bytes.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
+import type { KeyValue } from '../../../core/contracts/store.ts'
+import { parseTraceparent } from '../../../core/contracts/trace-context.ts'
+import type { MailRecord } from '../actor-keys.ts'
+import { builtIn, type Request, traceInChain } from '../actor-parts.ts'
+import type { Silo } from '../hosting/silo.ts'
+import { type BuiltInMethod, type Firing, timerFailed } from '../methods/built-in-methods.ts'
+import { isCancellation } from '../methods/method-errors.ts'
+import type { Delivery, Letter } from './delivery-queue.ts'
+import { discardTell, suspendKeeping } from './discarded-tells.ts'
+
+export function tellLetter(silo: Silo, kv: KeyValue): Letter | undefined {
+  const { kind } = silo
+  const record = objectFromBytes<MailRecord>(kv.value) ?? {}
+  const { id, method, input, from = '', isTimer = false } = record
+  if (typeof id !== 'string' || typeof method !== 'string') return undefined
+  const deliver = (delivery: Delivery): void => {
+    const request = requestOf(silo, kv.key, record as MailRecord, delivery, (error, isStopped) => {
+      if (isCancellation(error)) return failureRequest(silo, letter, delivery, () => {})
+      if (isStopped || isTimer || (!kind.hasPlainTells && kind.retry.keeps(error))) return undefined
+      const failed = (cause: unknown): void => {
+        suspendKeeping(silo, delivery.partition)
+        delivery.failed(cause)
+      }
+      return failureRequest(silo, letter, { ...delivery, failed }, (turn) => discardTell(turn, letter, error))
+    })
+    silo.dispatcher.deliver(request, delivery.partition)
+  }
+  const type = isTimer ? 'timer' : 'tell'
+  const letter: Letter = { kv, actor: id, flow: from, type, target: method, input, deliver }
+  return letter
+}
+
+export function timerLetter(silo: Silo, kv: KeyValue): Letter | undefined {
+  const { id } = objectFromBytes<MailRecord>(kv.value) ?? {}
+  if (typeof id !== 'string') return undefined
+  const deliver = (delivery: Delivery): void => {
+    const { partition } = delivery
+    const firing: Firing = {}
+    const afterFailure = (error: unknown): Request | undefined => {
+      const { timer } = firing
+      if (timer === undefined || silo.rebalancer.movesFor(partition, timer.method)) return undefined
+      return failureRequest(silo, letter, delivery, (turn) => timerFailed(turn, timer, error))
+    }
+    // The store may also refuse the commit, after the attempt has ended.
+    const failed = (error: unknown): void => {
+      const followUp = partition.isOpen ? afterFailure(error) : undefined
+      if (followUp !== undefined) silo.dispatcher.deliver(followUp, partition)
+      else if (firing.timer === undefined) delivery.failed(error)
+      else delivery.later()
+    }
+    const record = { id, method: builtIn.fireTimer, input: firing, isTimer: true }
+    silo.dispatcher.deliver(requestOf(silo, kv.key, record, { ...delivery, failed }, afterFailure), partition)
+  }
+  const letter: Letter = { kv, actor: id, flow: '', type: 'timer', target: '*', input: undefined, deliver }
+  return letter
+}
+
+/** Consumes a letter whose method has failed, together with what `input` stores about that. */
+function failureRequest(silo: Silo, letter: Letter, delivery: Delivery, input: BuiltInMethod): Request {
+  const record = { id: letter.actor, method: builtIn.recordFailure, input, isTimer: letter.type === 'timer' }
+  return requestOf(silo, letter.kv.key, record, delivery, undefined)
+}
+
+function requestOf(
+  silo: Silo,
+  mailKey: string,
+  { id, method, input, hops, traceparent, isTimer }: MailRecord,
+  delivery: Delivery,
+  afterFailure: Request['afterFailure'],
+): Request {
+  const name = isTimer === true ? 'althing.actors.timer' : 'althing.actors.tell'
+  const span = {
+    name,
+    subject: silo.kind.name,
+    kind: 'consumer',
+    remote: parseTraceparent(traceparent),
+  } as const
+  let hasStarted = false
+  return {
+    id,
+    method,
+    input,
+    key: undefined,
+    isRepeat: false,
+    mailKey,
+    hops,
+    afterFailure,
+    get deadlineMs() {
+      return delivery.isWithdrawn() ? 0 : Infinity
+    },
+    serial: () => mailKey,
+    around(work, context) {
+      hasStarted = true
+      return context(method === builtIn.recordFailure ? work : () => traceInChain(span, work))
+    },
+    succeed: delivery.done,
+    fail: delivery.failed,
+    refuse(error) {
+      // A busy host says nothing about the message, so it costs no attempt.
+      const isFree = isAlthingError(error, 'overloaded') || (silo.kind.hasPlainTells && isTimer !== true)
+      if (hasStarted || !isFree) return delivery.failed(error)
+      void silo.report('could not deliver a message to an actor; retrying', error)
+      delivery.later()
+    },
+    again: delivery.later,
+  }
+}

@@ -1,0 +1,183 @@
+import { prefixRange } from '../../../core/base/bytes.ts'
+import { objectFromBytes } from '../../../core/base/json-bytes.ts'
+import { deleteKey, isAbsent, putJson } from '../../../core/block/key-operations.ts'
+import { keySegment } from '../../../core/block/names.ts'
+import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import type { KeyValue } from '../../../core/contracts/store.ts'
+import { parseTraceparent } from '../../../core/contracts/trace-context.ts'
+import { traceOperation } from '../../../core/contracts/tracing.ts'
+import { finalIfRefused } from '../../../core/retries/retry-errors.ts'
+import { type EffectRecord, type MailRecord, orderOf, type OwnerRecord, partitionOf } from '../actor-keys.ts'
+import { type Layout, readLayout } from '../actor-listing.ts'
+import type { ActorMessageSettings, ActorQueue, ActorTopic, ActorWorkflow } from '../effect-types.ts'
+import { kvsOf } from '../homes/locator.ts'
+import type { Silo } from '../hosting/silo.ts'
+import type { Partition } from '../placement/partition.ts'
+import type { Delivery, Letter } from './delivery-queue.ts'
+
+/** Delivers committed effects, in order for each sender and target. The end of an effect's key is its id, by which targets ignore repeats. */
+export class Outbox {
+  readonly #silo: Silo
+  /** The last delivery of each flow. */
+  readonly #tails = new Map<string, Promise<void>>()
+  readonly #layouts = new Map<string, Layout>()
+  /** Topics that cannot publish in a transaction with the store. */
+  readonly #plainTopics = new Set<object>()
+  #hasRelayed = false
+
+  constructor(silo: Silo) {
+    this.#silo = silo
+  }
+
+  letterOf(kv: KeyValue): Letter | undefined {
+    const record = objectFromBytes<EffectRecord>(kv.value) ?? {}
+    const { id, type, target, input } = record
+    if (typeof id !== 'string' || typeof type !== 'string' || typeof target !== 'string') return undefined
+    const flow = `${id}\t${type}\t${target}`
+    const deliver = (delivery: Delivery): void => {
+      const isLast = (): boolean => this.#tails.get(flow) === tail
+      const tail: Promise<void> = Promise.resolve(this.#tails.get(flow)).then(async () => {
+        await this.#silo.homes.beforeMoves(this.#attempt(kv, record as EffectRecord, delivery, isLast))
+        if (isLast()) this.#tails.delete(flow)
+      })
+      this.#tails.set(flow, tail)
+    }
+    return { kv, actor: id, flow, type, target, input, deliver }
+  }
+
+  /** Deletes the marks that a former owner of a spread partition has left behind. Never rejects. */
+  async sweep(partition: Partition): Promise<void> {
+    if (!partition.store.canMove) return
+    const { homes, kind } = this.#silo
+    try {
+      const marks = await homes.main.txn({
+        then: [{ op: 'range', ...prefixRange(this.#marksOf(partition)) }],
+      })
+      for (const { key } of kvsOf(marks)) {
+        const effect = await partition.store.range({
+          key: kind.keys.of('outbox', partition.index, orderOf(key)),
+        })
+        if (effect.kvs.length === 0) await homes.main.txn({ then: [deleteKey(key)] })
+      }
+    } catch (error) {
+      await this.#silo.report("could not delete the marks of actors' published messages", error)
+    }
+  }
+
+  #marksOf({ index }: Partition): string {
+    return `${this.#silo.kind.keys.root}published/${index}/`
+  }
+
+  async #attempt(
+    kv: KeyValue,
+    record: EffectRecord,
+    delivery: Delivery,
+    isLast: () => boolean,
+  ): Promise<void> {
+    if (delivery.isWithdrawn()) return delivery.later()
+    const { kind } = this.#silo
+    const { partition } = delivery
+    const remote = parseTraceparent(record.traceparent)
+    try {
+      await traceOperation({ name: 'althing.actors.effect', subject: kind.name, remote }, () =>
+        record.type === 'send'
+          ? this.#send(partition, kv, record)
+          : this.#perform(partition, kv, record, isLast),
+      )
+    } catch (error) {
+      // A stored effect cannot get smaller.
+      if (isAlthingError(error, 'too-large')) finalIfRefused(error)
+      // The process is shutting down, and the next host will deliver it.
+      return isAlthingError(error, 'closed') ? delivery.later() : delivery.failed(error)
+    }
+    delivery.done()
+  }
+
+  /** Moves the tell to the receiver's mail, or to the relay if either type is spread. */
+  async #send(from: Partition, kv: KeyValue, { target, input }: EffectRecord): Promise<void> {
+    const { store, kind, deliveries } = this.#silo
+    const layout = this.#layouts.get(target) ?? (await readLayout(store, target))
+    this.#layouts.set(target, layout)
+    const to = partitionOf((input as MailRecord).id, layout.partitions)
+    if (!from.store.canMove && layout.homes === undefined) {
+      const compare = [from.store.isWaiting(kv), isAbsent(layout.keys.homes)]
+      const then = [deleteKey(kv.key), putJson(layout.keys.of('mail', to, orderOf(kv.key)), input)]
+      if ((await from.store.write({ compare, then })).succeeded) return
+      const current = await readLayout(store, target)
+      if (current.homes === undefined) return
+      this.#layouts.set(target, current)
+    }
+    if (!from.store.canMove && !this.#hasRelayed) {
+      await this.#silo.insist(() => store.txn({ then: [putJson(kind.keys.relays, true)] }))
+      this.#hasRelayed = true
+    }
+    const key = kind.keys.of('relay', from.index, `${keySegment('name', target)}/${to}/${orderOf(kv.key)}`)
+    await from.store.write({
+      compare: [from.store.isWaiting(kv)],
+      then: [deleteKey(kv.key), putJson(key, input)],
+    })
+    deliveries.relay.ring(from, key)
+  }
+
+  async #perform(
+    from: Partition,
+    kv: KeyValue,
+    { type, target, input, settings }: EffectRecord,
+    isLast: () => boolean,
+  ): Promise<void> {
+    const { kind, writer, homes } = this.#silo
+    const id = orderOf(kv.key)
+    const handle = kind.target(type as Exclude<typeof type, 'send'>, target)
+    const options = { id, ...settings } as never
+    let mark: string | undefined
+    if (type === 'job') await (handle as ActorQueue<unknown>).add(input, options)
+    else if (type === 'workflow') await (handle as ActorWorkflow<unknown>).start(input, options)
+    else mark = await this.#publish(from, kv, handle as ActorTopic<unknown>, input, settings ?? {})
+    // The flow's next effect waits for this deletion, which must then not wait for a batch.
+    const isDeleted = isLast() && (await writer.deleteWithNext(from, kv.key))
+    if (!isDeleted)
+      await from.store.write({ compare: [from.store.isWaiting(kv)], then: [deleteKey(kv.key)] }, false)
+    if (mark !== undefined) await this.#silo.insist(() => homes.main.txn({ then: [deleteKey(mark)] }))
+  }
+
+  /** A topic's transaction cannot delete an effect in a home, so it leaves a mark. Returns the mark's key. */
+  async #publish(
+    from: Partition,
+    kv: KeyValue,
+    topic: ActorTopic<unknown>,
+    data: unknown,
+    { key, headers }: ActorMessageSettings,
+  ): Promise<string | undefined> {
+    const { keys } = this.#silo.kind
+    const options = { key, headers: { ...headers, 'effect-id': orderOf(kv.key) } }
+    const topics = this.#plainTopics.has(topic) ? undefined : this.#silo.parts.topics?.()
+    const mark = from.store.canMove ? this.#marksOf(from) + orderOf(kv.key) : undefined
+    if (topics !== undefined) {
+      try {
+        await topics.transaction(async (tx) => {
+          if (mark === undefined) {
+            if ((await tx.get(kv.key)) === undefined) return
+            tx.delete(kv.key)
+          } else {
+            const [marked, owner] = await Promise.all([
+              tx.get(mark),
+              tx.get<OwnerRecord>(keys.owner(from.index)),
+            ])
+            if (owner?.host !== this.#silo.id || !from.isOpen)
+              throw refusal('closed', "the actor's partition has left this host")
+            if (marked !== undefined) return
+            tx.put(mark, true)
+          }
+          tx.publish(topic, data, options)
+        })
+        return mark
+      } catch (error) {
+        const isForeign = isAlthingError(error, 'invalid-argument') && error.details?.['field'] === 'topic'
+        if (!isForeign && !isAlthingError(error, 'missing-guarantee')) throw error
+        this.#plainTopics.add(topic)
+      }
+    }
+    await topic.publish(data, options as never)
+    return undefined
+  }
+}

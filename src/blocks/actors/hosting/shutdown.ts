@@ -1,0 +1,83 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { anySignal } from '../../../core/base/any-signal.ts'
+import { detached } from '../../../core/base/async-context.ts'
+import { type Attempt, quickMs } from '../activation/attempts.ts'
+import type { Request } from '../actor-parts.ts'
+import { hasLegacyHost } from '../legacy/older-peers.ts'
+import { briefMs } from '../placement/handover.ts'
+import type { Silo } from './silo.ts'
+
+/**
+ * Lets a closing host's methods finish. If they take a while and another host can take over, the partitions move at once.
+ * Otherwise they stay open for the calls that those methods make, and ending the lease frees them.
+ */
+export class Shutdown {
+  /** `open` until the methods from before have ended, and `restricted` for those that have started meanwhile. */
+  #phase: 'open' | 'restricted' | 'closed' = 'open'
+  #phaseMs = Infinity
+  #awaited: readonly Attempt[]
+  readonly #silo: Silo
+  readonly #inMethod = new AsyncLocalStorage<true>()
+
+  constructor(silo: Silo) {
+    this.#silo = silo
+    this.#awaited = [...silo.attempts.running]
+  }
+
+  /** `announce` lists the host as leaving. Methods that still run at `cutoff` are abandoned. */
+  async run(cutoff: AbortSignal, announce: () => Promise<unknown>): Promise<void> {
+    const silo = this.#silo
+    const { attempts, partitions, nowMs: startMs } = silo
+    const isDone = (): boolean => {
+      const others = silo.view.hosts.filter(({ id, isLeaving }) => id !== silo.id && isLeaving !== true)
+      const hasHeir = others.length > 0 && !hasLegacyHost(silo.view)
+      this.#advance(hasHeir)
+      if (hasHeir && attempts.running.size > 0 && silo.nowMs - startMs >= briefMs)
+        void silo.rebalancer.release(partitions.all, announce)
+      for (const attempt of attempts.running) if (hasHeir || !this.#isStuck(attempt)) return false
+      return true
+    }
+    await silo.until(isDone, Infinity, anySignal([cutoff, silo.signal]))
+    partitions.closeAll()
+    const message = 'an actor host stopped before its methods ended; their changes are discarded'
+    const fields = {
+      actors: silo.kind.name,
+      count: attempts.running.size,
+      methods: attempts.names.slice(0, 20),
+    }
+    if (fields.count > 0) silo.world.logger.log('warn', message, fields)
+    for (const attempt of attempts.running) attempts.abandon(attempt)
+    await silo.until(() => silo.writer.unstoredBytes === 0, silo.lease.ttlMs)
+  }
+
+  /** Runs a method, so that `admits` knows its calls. */
+  around(method: () => unknown): unknown {
+    return this.#inMethod.run(true, method)
+  }
+
+  admits(request: Request): boolean {
+    if (this.#phase === 'open') return true
+    return (
+      request.isAwaitedHere === true && request.around(() => this.#inMethod.getStore(), detached) === true
+    )
+  }
+
+  close(): void {
+    this.#inMethod.disable()
+  }
+
+  #advance(hasHeir: boolean): void {
+    const { running } = this.#silo.attempts
+    if (this.#phase === 'closed' || (!hasHeir && this.#awaited.some((each) => running.has(each)))) return
+    this.#phase = this.#phase === 'open' && !hasHeir && running.size > 0 ? 'restricted' : 'closed'
+    this.#phaseMs = this.#silo.nowMs
+    this.#awaited = [...running]
+    if (this.#phase === 'closed') this.#silo.partitions.closeAll()
+  }
+
+  /** A method that is always quick, and now is not, waits for a call to a closed partition. */
+  #isStuck({ actor, request }: Attempt): boolean {
+    const isQuick = this.#silo.attempts.isQuick.get(request?.method ?? '') === true
+    return isQuick && !actor.isStraggler && this.#silo.nowMs - this.#phaseMs > quickMs
+  }
+}

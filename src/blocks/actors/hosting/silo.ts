@@ -1,0 +1,149 @@
+import { errorText } from '../../../core/base/error-text.ts'
+import { sharedAbortController } from '../../../core/base/shared-abort.ts'
+import { insist } from '../../../core/block/insist.ts'
+import { randomId } from '../../../core/block/names.ts'
+import { loopFailed } from '../../../core/contracts/background-failure.ts'
+import { logUserError } from '../../../core/contracts/log-user-error.ts'
+import { limitsOf, type Store, type StoreLimits } from '../../../core/contracts/store.ts'
+import { pause, pollUntil } from '../../../core/contracts/waiting.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import type { KeptLease } from '../../../core/leases/kept-lease.ts'
+import type { Activation } from '../activation/activation.ts'
+import { Attempts } from '../activation/attempts.ts'
+import { Catalog } from '../activation/catalog.ts'
+import { Dispatcher } from '../activation/dispatcher.ts'
+import { partitionOf, sortable } from '../actor-keys.ts'
+import type { ActorKind } from '../actor-kind.ts'
+import type { ActorParts } from '../actor-parts.ts'
+import { Deliveries } from '../delivery/deliveries.ts'
+import type { View } from '../directory.ts'
+import { hasLegacyHost } from '../legacy/older-peers.ts'
+import { Monitors } from '../placement/monitors.ts'
+import { OwnedPartitions } from '../placement/owned-partitions.ts'
+import { Rebalancer } from '../placement/rebalancer.ts'
+import { HostHomes } from '../storage/host-homes.ts'
+import { Writer } from '../storage/writer.ts'
+import type { Shutdown } from './shutdown.ts'
+import { startUpkeep } from './upkeep.ts'
+
+export interface SiloSettings {
+  readonly idleMs: number
+  readonly awakeMax: number
+  readonly lingerMs: number | undefined
+  readonly deliveryLingerMs: number
+  readonly instance?: string | undefined
+}
+
+/** A host for the time of one lease. It holds the parts of the runtime, which reach each other through it, and end with it. */
+export class Silo {
+  readonly id: string
+  readonly parts: ActorParts
+  /** The main store. Use `partition.store` for the keys of a partition. */
+  readonly store: Store
+  readonly world: World
+  readonly kind: ActorKind
+  readonly limits: StoreLimits
+  readonly lease: KeptLease
+  readonly settings: SiloSettings
+  readonly #ended = sharedAbortController()
+  /** Fires when the silo ends. Its reason is a text. */
+  readonly signal: AbortSignal = this.#ended.signal
+  readonly partitions = new OwnedPartitions(this)
+  readonly rebalancer = new Rebalancer(this)
+  readonly homes: HostHomes
+  readonly dispatcher: Dispatcher
+  readonly catalog: Catalog
+  readonly attempts: Attempts
+  readonly writer: Writer
+  readonly deliveries: Deliveries
+  view: View = { hosts: [], owners: [] }
+  /** Set when the host starts to close. */
+  shutdown: Shutdown | undefined
+  readonly #monitors: Monitors
+  #orderCount = 0
+
+  constructor(parts: ActorParts, lease: KeptLease, settings: SiloSettings) {
+    this.id = randomId(parts.world)
+    this.parts = parts
+    this.store = parts.store
+    this.world = parts.world
+    this.kind = parts.kind
+    this.limits = limitsOf(parts.store.capabilities)
+    this.lease = lease
+    this.settings = settings
+    this.homes = new HostHomes(this)
+    this.dispatcher = new Dispatcher(this)
+    this.catalog = new Catalog(this)
+    this.attempts = new Attempts(this)
+    this.writer = new Writer(this)
+    this.deliveries = new Deliveries(this)
+    this.#monitors = new Monitors(parts, this.id)
+    startUpkeep(this)
+    lease.onLost((reason) => this.end(reason.message))
+  }
+
+  get nowMs(): number {
+    return this.world.clock.monotonicMs()
+  }
+
+  get isListed(): boolean {
+    return this.view.hosts.some(({ id }) => id === this.id)
+  }
+
+  viewChanged(view: View): void {
+    if (this.signal.aborted) return
+    const wasListed = this.isListed
+    this.view = view
+    const isOusted = this.partitions.all.some(({ index, token }) => view.owners[index]?.token !== token)
+    if (isOusted || (wasListed && !this.isListed))
+      return this.end('its lease expired, or its keys were deleted from the store')
+    if (hasLegacyHost(view) && [...this.attempts.running].some(({ actor }) => actor.isStraggler))
+      return this.end('a host of an older Althing release joined during a handover')
+    this.#monitors.viewChanged(view)
+    this.homes.viewChanged(view)
+    this.partitions.viewChanged(view)
+    this.rebalancer.viewChanged()
+  }
+
+  /** Stops at once. Callers repeat their unanswered calls at the next owner. */
+  end(why: unknown): void {
+    if (this.signal.aborted) return
+    this.#ended.abort(errorText(why))
+    this.partitions.apply(this.partitions.all, 'lose')
+    this.shutdown?.close()
+    this.writer.close()
+    this.catalog.close()
+    this.#monitors.close()
+  }
+
+  partitionOf(id: string): number {
+    return partitionOf(id, this.view.owners.length)
+  }
+
+  /** A unique end for a key. Those of one actor increase, also across hosts. */
+  nextOrder({ partition }: Activation): string {
+    return `${sortable(partition.token)}.${sortable(++this.#orderCount)}.${this.id}`
+  }
+
+  insist<T>(call: () => Promise<T>): Promise<T> {
+    return insist(this.world, this.signal, call)
+  }
+
+  pause(ms: number): Promise<void> {
+    return pause(this.world, ms, this.signal)
+  }
+
+  until(isSo: () => boolean, timeoutMs = Infinity, signal: AbortSignal = this.signal): Promise<boolean> {
+    return pollUntil(this.world, isSo, { everyMs: 5, timeoutMs, signal })
+  }
+
+  /** Logs a failure of background work. A loop awaits it, and so slows down after a permanent error. */
+  report(message: string, error: unknown, fields?: object): Promise<void> {
+    return loopFailed(this.world, this.signal, message, error, { actors: this.kind.name, ...fields })
+  }
+
+  /** Logs an error of the user's code. */
+  warn(message: string, error: unknown, fields: object): void {
+    logUserError(this.world, 'warn', message, error, { actors: this.kind.name, ...fields })
+  }
+}

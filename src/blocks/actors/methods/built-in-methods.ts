@@ -1,0 +1,111 @@
+// These run like a user's methods: one at a time, and committed in the same way.
+import { createHash } from 'node:crypto'
+import { exactJson } from '../../../core/base/exact-json.ts'
+import { jsonBytes } from '../../../core/base/json-bytes.ts'
+import type { MailRecord } from '../actor-keys.ts'
+import { builtIn, type Request } from '../actor-parts.ts'
+import type { ActorTimer } from '../collection-types.ts'
+import { deadLetterEntries } from '../dead-letters.ts'
+import { copyOf } from '../wire.ts'
+import { isCancellation, missingMethod } from './method-errors.ts'
+import { discardPendingTells } from './pending-tells.ts'
+import { StoredTimers } from './stored-timers.ts'
+import { Turn } from './turn.ts'
+
+/** One attempt to run an actor's earliest timer. It never leaves the host. */
+export interface Firing {
+  timer?: ActorTimer
+}
+
+export type BuiltInMethod = (turn: Turn, input: never) => unknown
+
+const methods = new Map<string, BuiltInMethod>([
+  [builtIn.fireTimer, fireTimer],
+  [builtIn.recordFailure, (turn, record: (turn: Turn) => unknown) => record(turn)],
+  [builtIn.skipTime, skipTime],
+  // Waking the actor has applied its redo log.
+  [builtIn.redo, () => {}],
+])
+
+export function builtInMethod({ method, mailKey }: Request): BuiltInMethod | undefined {
+  if (method !== builtIn.destroy) return methods.get(method)
+  return (turn) => discardPendingTells(Turn.draft(turn), mailKey).then(() => turn.destroy())
+}
+
+async function fireTimer(turn: Turn, firing: Firing): Promise<void> {
+  const draft = Turn.draft(turn)
+  const timers = StoredTimers.of(draft)
+  // The key that led here is deleted with this commit, even if nothing is due.
+  timers.reindex()
+  const [timer] = await timers.list()
+  const nowMs = draft.silo.world.clock.wallMs()
+  if (timer === undefined || timer.atMs > nowMs) return
+  firing.timer = timer
+  timers.replace(timer.name, nextRepeat(timer, nowMs))
+  const method = draft.silo.kind.methods.get(timer.method)
+  if (method === undefined) throw missingMethod(timer.method)
+  await method(turn, copyOf('input', timer.input))
+}
+
+/** Postpones the timer, so that it holds up none of the actor's others. */
+export async function timerFailed(turn: Turn, timer: ActorTimer, error: unknown): Promise<void> {
+  const draft = Turn.draft(turn)
+  const { silo, actor } = draft
+  const timers = StoredTimers.of(draft)
+  const { name, method, input } = timer
+  timers.reindex()
+  const current = (await timers.list()).find((each) => each.name === name)
+  if (exactJson(current) !== exactJson(timer)) return
+  const nowMs = silo.world.clock.wallMs()
+  timers.replace(name, nextRepeat(timer, nowMs))
+  if (isCancellation(error)) return
+  const { attempts, delayMs, isCounted } = silo.kind.retry.after(timer.attempts ?? 0, error)
+  const message = `an actor's timer failed; ${delayMs === undefined ? 'moving it to the dead letters' : 'retrying'}`
+  if (isCounted) silo.warn(message, error, { id: actor.id, timer: name, attempts })
+  if (delayMs !== undefined) {
+    const atMs = Math.ceil(nowMs + delayMs)
+    const postponedMs = (timer.postponedMs ?? 0) + atMs - timer.atMs
+    return timers.replace(name, { ...timer, attempts, atMs, postponedMs })
+  }
+  // A repeating timer goes on, so it keeps only its latest dead letter.
+  const order =
+    timer.everyMs === undefined
+      ? silo.nextOrder(actor)
+      : createHash('sha256').update(`${actor.id}\t${name}`).digest('hex').slice(0, 32)
+  const record = jsonBytes({ id: actor.id, method, input, from: order, isTimer: true } satisfies MailRecord)
+  const failure = {
+    actor: actor.id,
+    type: 'timer',
+    target: method,
+    tray: 'mail',
+    input,
+    attempts,
+    error,
+  } as const
+  for (const entry of deadLetterEntries(silo, actor.partition.index, order, record, failure))
+    draft.owner.change('a dead letter').put(...entry)
+}
+
+/** Skips to the next timer and runs it. Returns the time left to skip, or `undefined` at the end. */
+async function skipTime(turn: Turn, ms: number): Promise<number | undefined> {
+  const draft = Turn.draft(turn)
+  const timers = StoredTimers.of(draft)
+  const all = await timers.list()
+  const waitMs = Math.max(0, Math.ceil((all[0]?.atMs ?? Infinity) - draft.silo.world.clock.wallMs()))
+  for (const timer of all) timers.replace(timer.name, { ...timer, atMs: timer.atMs - Math.min(ms, waitMs) })
+  if (waitMs > ms) return undefined
+  await fireTimer(turn, {})
+  return ms - waitMs
+}
+
+function nextRepeat(timer: ActorTimer, nowMs: number): ActorTimer | undefined {
+  const { everyMs, postponedMs = 0 } = timer
+  const atMs = timer.atMs - postponedMs
+  if (everyMs === undefined) return undefined
+  return {
+    ...timer,
+    attempts: undefined,
+    postponedMs: undefined,
+    atMs: atMs + everyMs * (1 + Math.max(0, Math.floor((nowMs - atMs) / everyMs))),
+  }
+}

@@ -1,0 +1,260 @@
+import { byteStringFromText, prefixRange } from '../../../core/base/bytes.ts'
+import { LazySignal } from '../../../core/base/lazy-signal.ts'
+import { checkedName } from '../../../core/block/names.ts'
+import { checkLoss } from '../../../core/contracts/check-loss.ts'
+import { durationArgument } from '../../../core/contracts/duration-argument.ts'
+import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import { unchangedJson } from '../../../core/contracts/values.ts'
+import { currentTraceparent } from '../../../core/messages/message.ts'
+import type { Activation } from '../activation/activation.ts'
+import type { EffectRecord, MailRecord } from '../actor-keys.ts'
+import { type AnyState, frozenJson, kindsOfHandles } from '../actor-kind.ts'
+import type { ActorContext } from '../actor-types.ts'
+import type { ActorList, ActorMap, ActorTimers } from '../collection-types.ts'
+import type { ActorJobSettings, ActorMessageSettings, ActorTarget } from '../effect-types.ts'
+import type { Silo } from '../hosting/silo.ts'
+import { Write } from '../storage/write.ts'
+import { messageJson } from '../wire.ts'
+import { checkedValue, Draft } from './draft.ts'
+import { StoredList } from './stored-list.ts'
+import { StoredMap } from './stored-map.ts'
+import { StoredTimers } from './stored-timers.ts'
+
+/** A trace follows so many tells in a row. Otherwise an actor that keeps telling itself would make it endless. */
+const tracedHopsMax = 16
+
+/** What one run of a method sees and changes. The actor takes the changes over only when the method has succeeded. */
+export class Turn implements ActorContext<AnyState, unknown> {
+  readonly #actor: Activation
+  readonly #silo: Silo
+  readonly #hops: number
+  #state: AnyState
+  #write: Write | undefined
+  #lost: LazySignal | undefined
+  #draft: Draft | undefined
+  #mode: 'writing' | 'reading' | 'destroyed'
+  #isOver = false
+
+  constructor(actor: Activation, silo: Silo, hops = 0, isReadOnly = false) {
+    this.#mode = isReadOnly ? 'reading' : 'writing'
+    this.#hops = hops
+    this.#actor = actor
+    this.#silo = silo
+    this.#state = actor.state
+  }
+
+  /** Static, to keep it out of the methods' reach. Returns the changes, if there are any. */
+  static end(turn: Turn): Write | undefined {
+    turn.#isOver = true
+    return turn.#write
+  }
+
+  /** Call it when the method has returned. If it gives a promise, wait for that before `complete`. */
+  static load(turn: Turn): Promise<unknown> | undefined {
+    turn.#isOver = true
+    return turn.#draft?.load()
+  }
+
+  /** Returns all changes. Throws `too-large`. */
+  static complete(turn: Turn): Write {
+    turn.#write ??= new Write(turn.#actor)
+    turn.#draft?.apply(turn.#write)
+    return turn.#write
+  }
+
+  /** Gives the actor the changes, once they are queued for the store. */
+  static adopt(turn: Turn): void {
+    turn.#actor.state = turn.#state
+    turn.#draft?.remember()
+    if (turn.#mode === 'destroyed') turn.#silo.catalog.apply(turn.#actor, 'retire')
+  }
+
+  static lose(turn: Turn, reason: Error): void {
+    turn.#lost ??= new LazySignal()
+    turn.#lost.abort(reason)
+  }
+
+  static draft(turn: Turn): Draft {
+    turn.#draft ??= new Draft(turn.#actor, turn.#silo, {
+      change: (what) => turn.#change(what),
+      changes: () => {
+        if (turn.#lost?.fired !== undefined) throw turn.#lost.fired.reason
+        return turn.#write
+      },
+    })
+    return turn.#draft
+  }
+
+  get signal(): AbortSignal {
+    return this.lost
+  }
+
+  get lost(): AbortSignal {
+    this.#lost ??= new LazySignal()
+    return this.#lost.signal
+  }
+
+  get id(): string {
+    return this.#actor.id
+  }
+
+  get token(): number {
+    return this.#actor.partition.token
+  }
+
+  get state(): AnyState {
+    return this.#state
+  }
+
+  get memory(): unknown {
+    return this.#actor.memory
+  }
+
+  get timers(): ActorTimers {
+    return StoredTimers.of(Turn.draft(this))
+  }
+
+  set(part: string, value: unknown): void {
+    const { parts, defaults, watched, version } = this.#silo.kind
+    const start = parts.get(part)
+    if (start === undefined)
+      throw invalidArgument('part', part, `one of the state's fields: ${[...parts.keys()].join(', ')}`)
+    const what = `the state field '${part}'`
+    const bytes =
+      value === undefined
+        ? undefined
+        : checkedValue(what, unchangedJson(part, frozenJson(part, value)), this.#silo)
+    const write = this.#change(what)
+    write.put(start + byteStringFromText(this.id), bytes)
+    if (watched.includes(part)) write.isWatched = true
+    if (version > 1) Turn.draft(this).stampVersion(write)
+    const state = { ...this.#state }
+    state[part] = value === undefined ? defaults[part] : value
+    this.#state = Object.freeze(state)
+  }
+
+  list<Item>(name: string): ActorList<Item> {
+    const draft = Turn.draft(this)
+    return draft.handle(`list ${checkedName('name', name)}`, () => new StoredList<Item>(draft, name))
+  }
+
+  map<Value>(name: string): ActorMap<Value> {
+    return new StoredMap(Turn.draft(this), checkedName('name', name))
+  }
+
+  tell(id: string, method: string, input?: unknown): void {
+    const silo = this.#silo
+    checkedName('id', id)
+    silo.kind.assertMethod(method)
+    const json = messageJson('input', checkLoss<MailRecord>(silo.world, 'input', { id, method, input }))
+    const full = `${json.slice(0, -1)},${JSON.stringify({ from: this.id, ...this.#trace() }).slice(1)}`
+    // A tell that fits only without its sender and trace goes without.
+    const value = checkedValue(
+      'the tell() message',
+      Buffer.byteLength(full) <= silo.limits.valueBytesMax ? full : json,
+      silo,
+    )
+    this.#open('the tell() message').put(
+      silo.kind.keys.of('mail', silo.partitionOf(id), silo.nextOrder(this.#actor)),
+      value,
+    )
+  }
+
+  send(actors: object, id: string, method: string, input?: unknown): void {
+    const kind = kindsOfHandles.get(actors)
+    const { name } = this.#silo.kind
+    if (kind === undefined) throw invalidArgument('actors', actors, 'the result of althing.actors.open()')
+    if (kind.name === name) return this.tell(id, method, input)
+    checkedName('id', id)
+    kind.assertMethod(method)
+    const record: MailRecord = { id, method, input, from: `${name}\t${this.id}`, ...this.#trace() }
+    this.#addEffect('send', kind.name, record, {})
+  }
+
+  addJob(queue: ActorTarget, data: unknown, settings: ActorJobSettings = {}): void {
+    assertKnownOptions(settings, ['id', 'key', 'delay'])
+    if (settings.id !== undefined) checkedName('id', settings.id)
+    if (settings.key !== undefined) checkedName('key', settings.key)
+    if (settings.delay !== undefined) durationArgument('delay', settings.delay)
+    this.#addEffect('job', queue?.name, data, settings)
+  }
+
+  startWorkflow(workflow: ActorTarget, input: unknown, settings: Pick<ActorJobSettings, 'id'> = {}): void {
+    assertKnownOptions(settings, ['id'])
+    if (settings.id !== undefined) checkedName('id', settings.id)
+    this.#addEffect('workflow', workflow?.name, input, settings)
+  }
+
+  publish(topic: ActorTarget, data: unknown, settings: ActorMessageSettings = {}): void {
+    assertKnownOptions(settings, ['key', 'headers'])
+    const { key = this.id, headers } = settings
+    if (typeof key !== 'string') throw invalidArgument('key', key, 'a string')
+    if (Object.values(headers ?? {}).some((value) => typeof value !== 'string'))
+      throw invalidArgument('headers', headers, 'an object of strings')
+    this.#addEffect('publish', topic?.name, data, { key, headers })
+  }
+
+  destroy(): void {
+    if (this.#mode === 'destroyed') return
+    const { keys, prefix, parts, defaults } = this.#silo.kind
+    const { id, partition } = this.#actor
+    const write = this.#change("the actor's deletion")
+    const draft = Turn.draft(this)
+    for (const part of [...parts.keys(), ...(this.#silo.view.schema?.parts ?? [])])
+      write.put(byteStringFromText(`${prefix}${part}/${id}`), undefined)
+    write.put(keys.of('ids', partition.index, id), undefined)
+    write.clear(prefixRange(draft.key('')))
+    write.clear(prefixRange(keys.of('dead', partition.index, `${id}\t`)))
+    draft.pending.clear()
+    StoredTimers.of(draft).clear()
+    this.#state = defaults
+    this.#mode = 'destroyed'
+  }
+
+  #addEffect(type: EffectRecord['type'], target: string, input: unknown, settings: object): void {
+    const silo = this.#silo
+    if (type !== 'send') silo.kind.target(type, target)
+    const record: EffectRecord = {
+      id: this.id,
+      type,
+      target,
+      input,
+      settings,
+      traceparent: this.#trace()?.traceparent,
+    }
+    const what = `the message to '${target}'`
+    const value = checkedValue(what, messageJson('input', record), silo)
+    this.#open(what).put(
+      silo.kind.keys.of('outbox', this.#actor.partition.index, silo.nextOrder(this.#actor)),
+      value,
+    )
+  }
+
+  #trace(): Pick<MailRecord, 'traceparent' | 'hops'> | undefined {
+    const traceparent = this.#hops < tracedHopsMax ? currentTraceparent() : undefined
+    return traceparent === undefined ? undefined : { traceparent, hops: this.#hops + 1 }
+  }
+
+  /** For the actor's own data. */
+  #change(what: string): Write {
+    if (this.#mode === 'destroyed') throw refusal('closed', `${what} cannot be stored after self.destroy()`)
+    return this.#open(what)
+  }
+
+  #open(what: string): Write {
+    if (this.#lost?.fired !== undefined) throw this.#lost.fired.reason
+    if (this.#isOver)
+      throw refusal(
+        'closed',
+        `${what} cannot be stored, because this method of the actor '${this.id}' has already returned; is an await missing?`,
+      )
+    if (this.#mode === 'reading')
+      throw refusal(
+        'invalid-argument',
+        `${what} cannot be stored, because this method is listed in 'readOnly'`,
+      )
+    this.#write ??= new Write(this.#actor)
+    return this.#write
+  }
+}

@@ -1,0 +1,53 @@
+import type { Activation } from '../activation/activation.ts'
+import { type Attempt, quickMs } from '../activation/attempts.ts'
+import type { Silo } from '../hosting/silo.ts'
+import { hasLegacyHost } from '../legacy/older-peers.ts'
+import { freePartitions } from './owner-keys.ts'
+import type { Partition } from './partition.ts'
+import { keepStragglers } from './stragglers.ts'
+
+/** A method that ends within this time is not worth leaving behind. */
+export const briefMs = 20
+
+/** Frees those of the partitions that can move now, and returns their stragglers. `announce` runs first. */
+export async function handOver(
+  silo: Silo,
+  wanted: readonly Partition[],
+  announce: (() => Promise<unknown>) | undefined,
+): Promise<Activation[]> {
+  if (announce !== undefined) await silo.insist(announce)
+  const ready = wanted.filter(({ phase, store }) => phase !== 'recovering' && !store.isStalled)
+  const { partitions, stragglers } = await drain(silo, ready.slice(0, silo.limits.txnOperationsMax))
+  // Writes to a stalled home need no waiting for: the next owner fences them before it reads.
+  const isStored = ({ unstoredCount, store }: Partition): boolean =>
+    unstoredCount === 0 || (store.isStalled && silo.homes.unfencedCount === 0)
+  await silo.until(() => partitions.every(isStored))
+  if (silo.signal.aborted || partitions.length === 0) return []
+  silo.partitions.apply(partitions, 'release')
+  await silo.catalog.deactivateAll(partitions)
+  await freePartitions(silo, partitions)
+  silo.partitions.updateMask()
+  return stragglers
+}
+
+/** Closes partitions, and returns those that can move: only their stragglers will write anything more. */
+async function drain(silo: Silo, wanted: readonly Partition[]) {
+  const { running } = silo.attempts
+  const isLegacy = hasLegacyHost(silo.view)
+  const own = (): Attempt[] => [...running].filter(({ actor }) => wanted.includes(actor.partition))
+  const partitionsOf = (attempts: readonly Attempt[]) => attempts.map(({ actor }) => actor.partition)
+  // A host of 0.2 cannot wait for stragglers, so it gets a partition only between its slow methods.
+  const earlier = isLegacy ? own() : []
+  await silo.until(() => !earlier.some((each) => running.has(each)), quickMs)
+  const slow = partitionsOf(earlier.filter((each) => running.has(each)))
+  const closed = wanted.filter((each) => !slow.includes(each))
+  silo.partitions.apply(closed, 'drain')
+  const methods = () => own().filter(({ actor, turn }) => turn !== undefined && !actor.partition.isOpen)
+  await silo.until(() => methods().length === 0, isLegacy ? quickMs : briefMs)
+  const stragglers = [...new Set(methods().map(({ actor }) => actor))]
+  if (stragglers.length === 0 || (await keepStragglers(silo, stragglers)))
+    return { partitions: closed, stragglers }
+  const busy = partitionsOf(methods())
+  silo.partitions.apply(busy, 'resume')
+  return { partitions: closed.filter((each) => !busy.includes(each)), stragglers: [] }
+}

@@ -1,0 +1,141 @@
+import { asBuffer } from '../../../core/base/bytes.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import { traceOperation } from '../../../core/contracts/tracing.ts'
+import { actorLimits, type Request } from '../actor-parts.ts'
+import type { View } from '../directory.ts'
+import type { Silo } from '../hosting/silo.ts'
+import { isLegacyToken } from '../legacy/older-peers.ts'
+import type { Summarizer } from '../receipts/receipt-summary.ts'
+import { partitionMask, readRecord } from '../receipts/receipts.ts'
+import { recallPartitions } from '../receipts/takeover.ts'
+import { nextOwnership, type OwnershipEffect, type OwnershipEvent } from './ownership-phases.ts'
+import { Partition } from './partition.ts'
+
+/** Takes over the partitions that the directory gives to this host, and routes calls by their phase. */
+export class OwnedPartitions {
+  /** For the receipt records that partitions share. `mask` covers all that this host can write to. */
+  readonly shared: { mask: string; receiptLog?: Summarizer } = { mask: '' }
+  readonly #silo: Silo
+  readonly #owned: (Partition | undefined)[] = []
+  /** The last token of each partition that was taken. The view may show it for a while after its release. */
+  readonly #tokens = new Map<number, number>()
+  /** Stragglers that their former host has passed on, while their last receipt is read. */
+  readonly #arriving = new Set<string>()
+  #heldCount = 0
+  #isClosed = false
+
+  constructor(silo: Silo) {
+    this.#silo = silo
+  }
+
+  get all(): Partition[] {
+    return this.#owned.filter((each) => each !== undefined)
+  }
+
+  receive(request: Request, index: number, token: number): void {
+    const { dispatcher, view } = this.#silo
+    const partition = this.#owned[index]
+    const isMeant = partition?.token === token || isLegacyToken(view, index, token)
+    if (partition === undefined || !isMeant || !partition.isOpen) return dispatcher.deliverLate(request)
+    if (partition.elsewhere.size > 0 && partition.elsewhere.has(request.id)) return request.again(false)
+    if (partition.phase === 'serving' || (!request.isRepeat && request.key === undefined))
+      return dispatcher.deliver(request, partition)
+    if (partition.store.isStalled) return request.again(false)
+    if (this.#heldCount >= actorLimits.callsMax) {
+      const message = `${this.#heldCount} calls are already waiting for actors to move to this host; retry later`
+      return request.refuse(refusal('overloaded', message))
+    }
+    this.#heldCount++
+    partition.held.push(request)
+  }
+
+  viewChanged(view: View): void {
+    const silo = this.#silo
+    for (const partition of this.all) {
+      partition.store.follow(view)
+      for (const [id, token] of partition.elsewhere)
+        if (view.finishing?.has(id) !== true) void this.#welcome(partition, id, token)
+    }
+    const gained: Partition[] = []
+    for (const [index, owner] of view.owners.entries())
+      if (owner?.host.id === silo.id && this.#tokens.get(index) !== owner.token)
+        gained.push(new Partition(silo, index, owner.token))
+    if (gained.length > 0) this.#takeOver(gained, view)
+  }
+
+  /** The only place that changes a partition's phase. */
+  apply(partitions: readonly Partition[], event: OwnershipEvent): void {
+    for (const partition of partitions) {
+      const { phase, effects } = nextOwnership(partition.phase, event)
+      partition.phase = phase
+      for (const effect of effects) this.#perform(partition, effect)
+    }
+  }
+
+  /** Also closes those whose claim is still in flight. */
+  closeAll(): void {
+    this.#isClosed = true
+    this.apply(this.all, 'close')
+  }
+
+  updateMask(): void {
+    this.shared.mask = partitionMask(this.all, this.#silo.view.owners.length)
+    this.shared.receiptLog = undefined
+  }
+
+  #perform(partition: Partition, effect: OwnershipEffect): void {
+    switch (effect) {
+      case 'startDeliveries':
+        return this.#silo.deliveries.open(partition)
+      case 'forget':
+        this.#owned[partition.index] = undefined
+        return this.#silo.deliveries.release(partition)
+      case 'routeHeldCalls':
+        this.#heldCount -= partition.held.length
+        for (const request of partition.held.splice(0)) {
+          // A call that nobody awaits any more must not wake its actor.
+          if (request.deadlineMs <= this.#silo.nowMs) request.again(false)
+          else this.receive(request, partition.index, partition.token)
+        }
+    }
+  }
+
+  #takeOver(gained: readonly Partition[], view: View): void {
+    const silo = this.#silo
+    const byIndex = new Map(gained.map((partition) => [partition.index, partition]))
+    for (const [id, { token }] of view.finishing ?? [])
+      byIndex.get(silo.partitionOf(id))?.elsewhere.set(id, token)
+    // A straggler may have written after the claim, and be gone from this view already.
+    silo.homes.main.saw(Math.max(view.revision ?? 0, ...gained.map(({ token }) => token)))
+    if (this.#isClosed) this.apply(gained, 'close')
+    for (const partition of gained) {
+      this.#owned[partition.index] = partition
+      this.#tokens.set(partition.index, partition.token)
+      partition.store.follow(view)
+      silo.deliveries.open(partition)
+      void silo.deliveries.outbox.sweep(partition)
+    }
+    this.updateMask()
+    traceOperation({ name: 'althing.actors.takeOver', subject: silo.kind.name }, () =>
+      recallPartitions(silo, gained, (partition) => this.apply([partition], 'recovered')),
+    ).catch((error: unknown) => silo.end(error))
+  }
+
+  /** Takes over an actor that stayed behind at the owner with this token. */
+  async #welcome(partition: Partition, id: string, token: number): Promise<void> {
+    const silo = this.#silo
+    const name = `${partition.token}/${id}`
+    if (this.#arriving.has(name)) return
+    this.#arriving.add(name)
+    silo.homes.main.saw(silo.view.revision ?? 0)
+    try {
+      for (const { value } of await partition.store.endStraggler(id, token))
+        readRecord(asBuffer(value), new Map([[partition.index, partition.receipts]]))
+    } catch (error) {
+      if (partition.phase !== 'released') return silo.end(error)
+    }
+    this.#arriving.delete(name)
+    partition.elsewhere.delete(id)
+    silo.deliveries.open(partition)
+  }
+}

@@ -1,0 +1,35 @@
+import { textHash } from '../../../core/base/text-hash.ts'
+import type { Request } from '../actor-parts.ts'
+import type { Silo } from '../hosting/silo.ts'
+import { Receipts } from '../receipts/receipts.ts'
+import { PartitionStore } from '../storage/partition-store.ts'
+import type { OwnershipPhase } from './ownership-phases.ts'
+
+/** One partition for the time that this host owns it. */
+export class Partition {
+  readonly index: number
+  readonly token: number
+  readonly receipts: Receipts
+  readonly store: PartitionStore
+  phase: OwnershipPhase = 'recovering'
+  /** Calls that wait for the end of `recovering`. */
+  readonly held: Request[] = []
+  /** Actors that are still running at a former owner, with that owner's token. It only shrinks. */
+  readonly elsewhere = new Map<string, number>()
+  /** Actors with changes that are not stored yet. */
+  unstoredCount = 0
+  /** The last count of its dead letters, plus those of discarded tells since. */
+  deadLetters: { readonly atMs: number; readonly counted: Promise<number>; added: number } | undefined
+
+  constructor(silo: Silo, index: number, token: number) {
+    this.index = index
+    this.token = token
+    this.receipts = new Receipts(textHash(silo.id))
+    this.store = new PartitionStore(silo, this)
+  }
+
+  /** Methods and deliveries may start. */
+  get isOpen(): boolean {
+    return this.phase === 'serving' || this.phase === 'recovering'
+  }
+}

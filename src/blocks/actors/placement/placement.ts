@@ -1,0 +1,48 @@
+import type { View } from '../directory.ts'
+import { hasLegacyHost } from '../legacy/older-peers.ts'
+
+export interface Moves {
+  readonly claim: readonly number[]
+  readonly release: readonly number[]
+}
+
+/** A joining host gets its share in steps of an eighth of all partitions, so that few actors must wake at once. */
+const stepCount = 8
+
+/**
+ * What one host does next to even out the partitions. Hosts with the same view agree, so they do not compete for a partition. Only free partitions and those
+ * beyond a host's share move.
+ */
+export function planMoves(view: View, self: string): Moves {
+  const { owners } = view
+  const hosts = view.hosts.filter(({ isLeaving }) => isLeaving !== true)
+  const owned = new Map(hosts.map(({ id }) => [id, [] as number[]]))
+  const pins = new Map(
+    [...((hasLegacyHost(view) ? undefined : view.pins) ?? [])].filter(([, id]) => owned.has(id)),
+  )
+  const pinned = [...pins.keys()]
+  const forced = {
+    claim: pinned.filter((each) => pins.get(each) === self && owners[each] === undefined),
+    release: pinned.filter((each) => pins.get(each) !== self && owners[each]?.host.id === self),
+  }
+  if (forced.claim.length + forced.release.length > 0) return forced
+  const free: number[] = []
+  for (const [partition, owner] of owners.entries()) {
+    if (pins.has(partition)) owned.get(pins.get(partition) as string)?.unshift(partition)
+    else if (owner === undefined) free.push(partition)
+    else owned.get(owner.host.id)?.push(partition)
+  }
+  let step = free.length > 0 ? 0 : Math.ceil(owners.length / stepCount)
+  for (const [rank, { id }] of hosts.entries()) {
+    const share = Math.floor(owners.length / hosts.length) + (rank < owners.length % hosts.length ? 1 : 0)
+    const own = owned.get(id) ?? []
+    const claim = free.splice(0, Math.max(0, share - own.length))
+    const release = own
+      .slice(share)
+      .filter((each) => !pins.has(each))
+      .slice(0, step)
+    if (id === self) return { claim, release }
+    step -= release.length
+  }
+  return { claim: [], release: [] }
+}

@@ -1,0 +1,93 @@
+import { putJson } from '../../../core/block/key-operations.ts'
+import { traceOperation } from '../../../core/contracts/tracing.ts'
+import type { OwnerRecord } from '../actor-keys.ts'
+import type { LiveHost } from '../directory.ts'
+import type { Silo } from '../hosting/silo.ts'
+import { hasMethod } from '../legacy/older-peers.ts'
+import { handOver } from './handover.ts'
+import { claimPartitions } from './owner-keys.ts'
+import type { Partition } from './partition.ts'
+import { planMoves } from './placement.ts'
+import { passOnStragglers } from './stragglers.ts'
+
+/** Between two steps of a handover to a joining host, and for each actor that the last step has put to sleep: it will wake over there. */
+const stepMs = { min: 500, perActor: 1, max: 10_000 }
+
+/** Claims and releases partitions, until the placement asks for nothing more. */
+export class Rebalancer {
+  readonly #silo: Silo
+  readonly #pinning = new Set<Partition>()
+  #isRunning = false
+  #isReleasing = false
+
+  constructor(silo: Silo) {
+    this.#silo = silo
+  }
+
+  /** Some free partitions are this host's to take. */
+  get hasClaims(): boolean {
+    return planMoves(this.#silo.view, this.#silo.id).claim.length > 0
+  }
+
+  viewChanged(): void {
+    if (!this.#isRunning) void this.#run()
+  }
+
+  /** Does nothing during another handover. Resolves without waiting for stragglers. */
+  async release(partitions: readonly Partition[], announce?: () => Promise<unknown>): Promise<void> {
+    if (this.#isReleasing || partitions.length === 0) return
+    const silo = this.#silo
+    this.#isReleasing = true
+    const moved = handOver(silo, partitions, announce)
+    const passedOn = moved.then((stragglers) => passOnStragglers(silo, stragglers))
+    silo.homes.beforeMoves(passedOn).catch((error: unknown) => silo.end(error))
+    await Promise.allSettled([moved])
+    this.#isReleasing = false
+  }
+
+  /** True if this host lacks the method, and the partition will move to a host that has it. */
+  movesFor(partition: Partition, method: string): boolean {
+    return !this.#silo.kind.methods.has(method) && this.pin(partition, (host) => hasMethod(host, method))
+  }
+
+  /** Moves the partition to a host with newer code, if there is one. The pin ends with this host, so a rolling deploy leaves none. */
+  pin(partition: Partition, isAble: (host: LiveHost) => boolean): boolean {
+    const { store, kind, view, lease } = this.#silo
+    const able = view.hosts.filter((host) => host.isLeaving !== true && isAble(host))
+    const host = able[partition.index % able.length]?.id
+    if (host === undefined) return false
+    if (this.#pinning.has(partition) || view.pins?.get(partition.index) === host) return true
+    this.#pinning.add(partition)
+    void store
+      .txn({ then: [putJson(kind.keys.pins + partition.index, { host } satisfies OwnerRecord, lease.id)] })
+      .catch((error: unknown) => this.#silo.report('could not move actors to a newer host', error))
+      .finally(() => this.#pinning.delete(partition))
+    return true
+  }
+
+  /** A claim counts only once the view shows it, so its outcome need not be known. */
+  async #run(): Promise<void> {
+    const silo = this.#silo
+    const span = { name: 'althing.actors.handOver', subject: silo.kind.name }
+    this.#isRunning = true
+    while (!silo.signal.aborted && silo.shutdown === undefined) {
+      const { view } = silo
+      const { claim, release } = planMoves(view, silo.id)
+      if (claim.length + release.length === 0) break
+      const awake = silo.catalog.size
+      const leaving = silo.partitions.all.filter(({ index }) => release.includes(index))
+      try {
+        if (claim.length > 0) await claimPartitions(silo, claim)
+        else await traceOperation(span, () => this.release(leaving))
+      } catch (error) {
+        await silo.report('could not rebalance actors', error)
+      }
+      // A host that has just released may have to claim at once, if another one dies.
+      const isDue = (): boolean =>
+        silo.view !== view && (claim.length > 0 || silo.view.pins?.size !== view.pins?.size || this.hasClaims)
+      const sleptMs = claim.length > 0 ? 0 : (awake - silo.catalog.size) * stepMs.perActor
+      await silo.until(isDue, Math.min(stepMs.max, Math.max(stepMs.min, sleptMs)))
+    }
+    this.#isRunning = false
+  }
+}

@@ -1,0 +1,57 @@
+// A straggler is an actor that stays on this host to finish a method after its partition has moved. It has a key on the
+// host's lease, and the next owner does not load the actor until that is gone. `Dispatcher.deliverLate` serves it meanwhile.
+import { byteStringFromText } from '../../../core/base/bytes.ts'
+import { deleteKey, putJson } from '../../../core/block/key-operations.ts'
+import type { Compare } from '../../../core/contracts/store.ts'
+import type { Activation } from '../activation/activation.ts'
+import type { Silo } from '../hosting/silo.ts'
+import { noLegacyHostJoins } from '../legacy/lock-out.ts'
+import { writeAsOwner } from './owner-keys.ts'
+
+/** Guards the last write of a straggler. */
+export interface LateFence {
+  /** They fail once another host may have loaded the actor. */
+  readonly compare: readonly [Compare, Compare]
+  /** The next owner reads the receipt there. */
+  readonly receiptKey: string
+}
+
+/** Call it while this host still owns their closed partitions. False if they cannot be fenced. */
+export async function keepStragglers(silo: Silo, actors: readonly Activation[]): Promise<boolean> {
+  let guard: Promise<Compare | undefined> | undefined
+  const sharedGuard = () => (guard ??= noLegacyHostJoins(silo))
+  const fences = await Promise.all(
+    actors.map((actor) => actor.partition.store.fenceStraggler(actor.id, keyOf(silo, actor), sharedGuard)),
+  )
+  if (fences.includes(undefined)) return false
+  for (const some of batches(silo, actors)) {
+    const partitions = [...new Set(some.map(({ partition }) => partition))]
+    const puts = some.map((actor) => putJson(keyOf(silo, actor), {}, silo.lease.id))
+    if (!(await writeAsOwner(silo, partitions, puts)))
+      throw new Error('another host has taken over its actors')
+  }
+  for (const [index, actor] of actors.entries()) actor.extend().fence = fences[index]
+  return true
+}
+
+/** Call it once their partitions are free. Passes each actor on as soon as its method's changes are stored. */
+export async function passOnStragglers(silo: Silo, actors: readonly Activation[]): Promise<void> {
+  const left = new Set(actors)
+  while (left.size > 0 && !silo.signal.aborted) {
+    const done = [...left].filter((actor) => silo.catalog.deactivateIfDone(actor))
+    for (const actor of done) left.delete(actor)
+    for (const some of batches(silo, done))
+      await silo.insist(() => silo.store.txn({ then: some.map((actor) => deleteKey(keyOf(silo, actor))) }))
+    // Every process rebuilds its view at each deletion.
+    await silo.pause(Math.max(20, left.size / 10))
+  }
+}
+
+function keyOf(silo: Silo, { id, partition }: Activation): string {
+  return `${silo.kind.keys.finishing}${partition.index}/${partition.token}/${silo.id}/${byteStringFromText(id)}`
+}
+
+function* batches({ limits }: Silo, actors: readonly Activation[]): Generator<readonly Activation[]> {
+  const size = limits.txnOperationsMax
+  for (let at = 0; at < actors.length; at += size) yield actors.slice(at, at + size)
+}

@@ -1,0 +1,58 @@
+// Receipts live in memory, so they last only a minute. A key that must last longer also gets a record of its own in the store.
+import { createHash } from 'node:crypto'
+import { prefixRange, textFromBytes } from '../../../core/base/bytes.ts'
+import { hasKeys } from '../../../core/block/range-pages.ts'
+import type { ActorKind } from '../actor-kind.ts'
+import { actorLimits, longCallMark, type Request } from '../actor-parts.ts'
+import type { Silo } from '../hosting/silo.ts'
+import type { Partition } from '../placement/partition.ts'
+import { receiptName } from './receipts.ts'
+
+/** The fallback for callers without `keepKey`: a saga's nonce before the name of a step, which may be repeated hours later. */
+const stepKey = /[\da-f]{32}\./
+
+/** Where the result of this call is kept. `undefined` if its receipt is enough. */
+export function keptKeyOf(kind: ActorKind, request: Request): string | undefined {
+  const { key, keepsKey = false } = request
+  if (key === undefined || !(keepsKey || kind.keepsAllKeys || stepKey.test(key))) return undefined
+  return kind.keys.results + createHash('sha256').update(receiptName(request)).digest('base64url')
+}
+
+/** The caller generated the key, because the call may outlast its receipt. */
+export function isLongCall({ key }: Request): boolean {
+  return key !== undefined && key.startsWith(longCallMark)
+}
+
+export function keepMsOf(kind: ActorKind, request: Request): number {
+  return kind.hasTimeout && isLongCall(request) ? kind.maxCallMs + actorLimits.receiptMs : kind.keepKeysMs
+}
+
+const recheckMs = 60_000
+
+/** Results from before a type was spread do not name their partition. They stay in the main store until they expire. */
+export class KeptResults {
+  readonly #silo: Silo
+  #hasOld = true
+  #checkedMs = -Infinity
+
+  constructor(silo: Silo) {
+    this.#silo = silo
+  }
+
+  /** The result as JSON, if the call has run before. */
+  async get({ store }: Partition, key: string): Promise<string | undefined> {
+    const own = store.keyOf(key) === key ? undefined : store.range({ key: store.keyOf(key) })
+    const [reply, old] = await Promise.all([own, this.#inMain(key)])
+    const kv = reply?.kvs[0] ?? old
+    return kv && textFromBytes(kv.value)
+  }
+
+  async #inMain(key: string) {
+    const { store, kind, signal, view, nowMs } = this.#silo
+    if (this.#hasOld && view.homes?.isReady === true && nowMs - this.#checkedMs > recheckMs) {
+      this.#checkedMs = nowMs
+      this.#hasOld = await this.#silo.insist(() => hasKeys(store, prefixRange(kind.keys.results), { signal }))
+    }
+    return this.#hasOld ? (await this.#silo.insist(() => store.range({ key }, { signal }))).kvs[0] : undefined
+  }
+}

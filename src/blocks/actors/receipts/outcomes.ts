@@ -1,0 +1,31 @@
+// The outcome of a call that committed nothing: an error, a cancellation or a result. It is kept among the receipts, under
+// the call's serial number. So the caller's own resend finds it, and the user's retry does not, even with the same key.
+import { parseExactJson } from '../../../core/base/exact-json.ts'
+import type { Request } from '../actor-parts.ts'
+import { type Answer, answerOf, type Size, type Write } from '../storage/write.ts'
+import { errorJson, errorOfWire, messageJson } from '../wire.ts'
+
+const thrownMark = '!'
+
+export function outcomeName(request: Request): string {
+  return `=${request.serial()}`
+}
+
+/** Remembers an outcome on this host. Adding it to `write` makes it known to the next owner too. */
+export function recordOutcome(write: Write, room: Size, { request, isThrown, value }: Answer): void {
+  let text: string
+  try {
+    text = isThrown ? thrownMark + errorJson(value) : messageJson('the result', value)
+  } catch (error) {
+    text = thrownMark + errorJson(error)
+  }
+  write.actor.partition.receipts.set(outcomeName(request), text)
+  if (write.bytes + Buffer.byteLength(text) < room.receiptBytes / 2)
+    write.addReceipt(outcomeName(request), text)
+}
+
+/** The answer to a repeat, from its receipt or its outcome. */
+export function recordedAnswer(request: Request, text: string): Answer {
+  if (text.startsWith(thrownMark)) return answerOf(request, true, errorOfWire(parseExactJson(text.slice(1))))
+  return answerOf(request, false, text === '' ? undefined : parseExactJson(text), text)
+}

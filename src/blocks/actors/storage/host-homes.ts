@@ -1,0 +1,110 @@
+import { errorText } from '../../../core/base/error-text.ts'
+import { putJson } from '../../../core/block/key-operations.ts'
+import type { Store } from '../../../core/contracts/store.ts'
+import type { View } from '../directory.ts'
+import { mainHome, type ReachRecord } from '../homes/home-map.ts'
+import { Locator } from '../homes/locator.ts'
+import { Mover } from '../homes/mover.ts'
+import type { Silo } from '../hosting/silo.ts'
+import { HomeLink } from './home-link.ts'
+
+const retryMs = 1_000
+
+/** A host's links to the homes. It tells movers which of them it can use, and settles the move of one that has died. */
+export class HostHomes {
+  readonly locator: Locator
+  readonly main: HomeLink
+  /** Work in flight that began before the type was spread. It checks no fence, so no partition may move yet. */
+  unfencedCount = 0
+  readonly #silo: Silo
+  readonly #links = new Map<Store, HomeLink>()
+  readonly #tried = new Set<string>()
+  #reach: ReachRecord = {}
+  #isReporting = false
+  #isRepairing = false
+
+  constructor(silo: Silo) {
+    this.#silo = silo
+    this.main = this.linkTo(silo.store)
+    this.locator = new Locator(silo.parts, silo.kind.keys)
+  }
+
+  linkTo(store: Store): HomeLink {
+    const link = this.#links.get(store) ?? new HomeLink(this.#silo.world, store)
+    this.#links.set(store, link)
+    return link
+  }
+
+  /** Makes the type's first move wait for this work. */
+  beforeMoves<T>(work: Promise<T>): Promise<T> {
+    if (this.locator.homes !== undefined) return work
+    const end = (): void => void this.unfencedCount--
+    this.unfencedCount++
+    work.then(end, end)
+    return work
+  }
+
+  /** All partitions must follow the view by the end of this turn. */
+  viewChanged(view: View): void {
+    this.locator.follow(view.homes)
+    if (view.homes === undefined) return
+    for (const name of [mainHome, ...view.homes.names]) if (!this.#tried.has(name)) void this.#connect(name)
+    if (this.#isMoveOrphaned && !this.#isRepairing) void this.#repair()
+  }
+
+  get #isMoveOrphaned(): boolean {
+    const { view, signal } = this.#silo
+    return view.homes?.move !== undefined && view.hasMover !== true && !signal.aborted
+  }
+
+  async #connect(name: string): Promise<void> {
+    const { signal } = this.#silo
+    this.#tried.add(name)
+    while (!signal.aborted && (name === mainHome || this.locator.homes?.names.includes(name) === true)) {
+      try {
+        await this.locator.open(name)
+        await this.#silo.until(() => this.unfencedCount === 0)
+        return await this.#report(name, true)
+      } catch (error) {
+        await this.#report(name, errorText(error).slice(0, 500))
+      }
+      await this.#silo.pause(retryMs)
+    }
+    this.#tried.delete(name)
+  }
+
+  async #report(name: string, state: true | string): Promise<void> {
+    const { id, store, kind, lease, signal } = this.#silo
+    if (this.#reach[name] === state) return
+    this.#reach = { ...this.#reach, [name]: state }
+    if (this.#isReporting) return
+    this.#isReporting = true
+    for (let stored: ReachRecord | undefined; stored !== this.#reach && !signal.aborted; ) {
+      const reach = this.#reach
+      try {
+        await store.txn({ then: [putJson(kind.keys.reach(id), reach, lease.id)] })
+        stored = reach
+      } catch (error) {
+        await this.#silo.report("could not report an actor host's homes; retrying", error)
+        await this.#silo.pause(retryMs)
+      }
+    }
+    this.#isReporting = false
+  }
+
+  async #repair(): Promise<void> {
+    const { parts, kind, signal } = this.#silo
+    this.#isRepairing = true
+    while (this.#isMoveOrphaned) {
+      // The oldest host goes first. The others step in if it cannot reach the homes.
+      const rank = this.#silo.view.hosts.findIndex(({ id }) => id === this.#silo.id)
+      await this.#silo.pause(250 * Math.max(0, rank))
+      if (!this.#isMoveOrphaned) break
+      await Mover.run(parts, kind.name, signal).catch((error: unknown) =>
+        this.#silo.report('could not finish an interrupted move of actors; retrying', error),
+      )
+      await this.#silo.pause(retryMs)
+    }
+    this.#isRepairing = false
+  }
+}

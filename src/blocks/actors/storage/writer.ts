@@ -1,0 +1,298 @@
+import { SlotTable } from '../../../core/base/slot-table.ts'
+import { type AlthingError, asAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import { beginOperation } from '../../../core/contracts/tracing.ts'
+import { Activation } from '../activation/activation.ts'
+import { enableVersions, hasVersions } from '../activation/migration.ts'
+import { actorLimits, builtIn, type Request, shownMethod } from '../actor-parts.ts'
+import type { Silo } from '../hosting/silo.ts'
+import { hasMethod } from '../legacy/older-peers.ts'
+import { isCancellation } from '../methods/method-errors.ts'
+import type { Partition } from '../placement/partition.ts'
+import { keepMsOf, keptKeyOf } from '../receipts/kept-keys.ts'
+import { outcomeName } from '../receipts/outcomes.ts'
+import { receiptName } from '../receipts/receipts.ts'
+import { messageJson } from '../wire.ts'
+import { inTraceOf } from './batch-trace.ts'
+import { Batcher, type Beat, laneCount } from './batcher.ts'
+import { Committer } from './committer.ts'
+import type { HomeLink } from './home-link.ts'
+import { withRedoLog } from './redo-log.ts'
+import { type Answer, fitsBeside, give, roomOf, type Size, Write } from './write.ts'
+
+const storeWait = {
+  name: 'althing.actors.store',
+  kind: 'client',
+  attributes: { 'peer.service': 'the store' },
+} as const
+const nothing: Size = { operations: 0, bytes: 0, receiptBytes: 0 }
+
+/** Stores the changes of many actors in one transaction, and then gives the answers that waited for them. */
+export class Writer {
+  /** Answers that wait for a write. */
+  waitingCount = 0
+  unstoredBytes = 0
+  readonly room: Size
+  readonly #silo: Silo
+  readonly #batchers = new Map<HomeLink, Batcher<Write>>()
+  /** The oldest write of each actor that has any. */
+  readonly #heads = new SlotTable<Write>()
+  /** Those that waited for a stalled home at the last tick. */
+  #stalledCount = 0
+  readonly #seenHeads = new WeakSet<Write>()
+  /** Counts across homes, because it names receipts, which move between them. */
+  #batchCount = 0
+
+  constructor(silo: Silo) {
+    this.#silo = silo
+    this.room = roomOf(silo.limits)
+  }
+
+  /** Of the commits to the main store. */
+  get beat(): Beat | undefined {
+    return this.#batchers.get(this.#silo.homes.main)
+  }
+
+  tick(): void {
+    const stalled = [...this.#heads.unordered()].filter(({ actor }) => actor.partition.store.isStalled)
+    this.#stalledCount = stalled.length
+    this.#silo.dispatcher.scheduler.resume()
+  }
+
+  /** A write can wait out any outage of its home. Until it is stored, only its receipt stops a repeat. */
+  ageReceipts(): void {
+    const overdue = new Set<Partition>()
+    for (const head of this.#heads.unordered()) {
+      if (this.#seenHeads.has(head)) overdue.add(head.actor.partition)
+      this.#seenHeads.add(head)
+    }
+    for (const partition of this.#silo.partitions.all) if (!overdue.has(partition)) partition.receipts.age()
+  }
+
+  /** Every lane has full batches waiting, so running more methods would store nothing sooner. */
+  get isBehind(): boolean {
+    return (
+      this.#heads.size - this.#stalledCount >=
+        4 * laneCount * this.room.operations * (this.#batchers.size || 1) ||
+      this.unstoredBytes >= actorLimits.unstoredBytesMax
+    )
+  }
+
+  /** Takes the changes of a call, with what keeps the call from running twice. Throws before it changes anything. */
+  keep(write: Write, request: Request, value: unknown): Answer {
+    const { receipts } = write.actor.partition
+    const json = request.mailKey === undefined ? messageJson('the result', value) : ''
+    const receipt = request.mailKey === undefined ? receiptName(request) : undefined
+    if (receipt === undefined) write.put(request.mailKey as string, undefined)
+    else write.addReceipt(receipt, json)
+    const { room } = this
+    const writes = this.#split(write, request)
+    const commit = writes[0]
+    if (receipt !== undefined) receipts.set(receipt, json)
+    const keptKey = keptKeyOf(this.#silo.kind, request)
+    if (keptKey !== undefined) {
+      commit.putIfRoom(keptKey, Buffer.from(json), room)
+      commit.keepMs = keepMsOf(this.#silo.kind, request)
+    }
+    for (const each of writes) this.add(each)
+    return { request, isThrown: false, value, json, receipt }
+  }
+
+  /** Returns a write's transactions. Throws `too-large`. */
+  #split(write: Write, { method, mailKey }: Request): [Write, ...Write[]] {
+    const { room } = this
+    const isSingle = write.splitSpans(room)
+    if (isSingle && fitsBeside(write, nothing, room)) return [write]
+    const isAllowed = this.#silo.view.hosts.every((host) => hasMethod(host, builtIn.redo))
+    const keysMax = isAllowed ? actorLimits.keysMax : room.operations
+    const needsLog = isAllowed && !isSingle && write.operations <= keysMax
+    const writes = needsLog ? withRedoLog(write, this.#silo, mailKey) : undefined
+    if (writes === undefined || !fitsBeside(writes[0], nothing, room))
+      throw refusal(
+        'too-large',
+        `the method '${shownMethod(method)}' writes ${write.operations} keys and ${(writes?.[0] ?? write).bytes} bytes, counting fields, items, tells and its result; ` +
+          `one call can write ${keysMax} keys and ${room.bytes} bytes, with a result of up to ${room.receiptBytes} bytes` +
+          (isAllowed ? '' : '; to write more keys, upgrade all hosts to Althing 0.4'),
+      )
+    write.actor.extend().redoCount++
+    return writes
+  }
+
+  /** Gives the answer once all changes of the actor so far are stored. */
+  answer(actor: Activation | undefined, answer: Answer): void {
+    if (actor?.lastWrite === undefined) return give(answer)
+    this.waitingCount++
+    const cause = answer.request.operation
+    // The write may show in another trace. Without a span of its own, this wait would count as work of the host.
+    const operation = cause && beginOperation({ ...storeWait, subject: cause.subject, cause })
+    actor.lastWrite.answers.push(operation === undefined ? answer : { ...answer, operation })
+  }
+
+  /** Sends all waiting calls to the next owner. */
+  close(): void {
+    for (const batcher of this.#batchers.values()) batcher.clear()
+    for (const head of this.#heads.takeAll())
+      for (let write: Write | undefined = head; write !== undefined; write = write.next) {
+        write.end()
+        for (const { request, operation } of write.answers) {
+          operation?.end('failed')
+          request.again(true)
+        }
+      }
+  }
+
+  /** Queues changes that need no receipt. */
+  add(write: Write): void {
+    const { actor } = write
+    write.fence = actor.extras?.fence
+    const last = actor.lastWrite
+    if (last?.mayAbsorb(write) === true && fitsBeside(last, write, this.room)) {
+      this.unstoredBytes -= last.bytes
+      last.absorb(write)
+      this.unstoredBytes += last.bytes
+      return
+    }
+    this.unstoredBytes += write.bytes
+    actor.lastWrite = write
+    write.previous = last
+    if (last !== undefined) last.next = write
+    else {
+      actor.partition.unstoredCount++
+      this.#enqueue(write)
+    }
+  }
+
+  /** Deletes a key with the next commit, if one is being gathered. False if the caller must delete it. */
+  async deleteWithNext(partition: Partition, key: string): Promise<boolean> {
+    const batcher = this.#batchers.get(partition.store.home)
+    if (!partition.isOpen || batcher?.isLoaded !== true) return false
+    // It belongs to no actor, so that no answer waits for it.
+    const write = new Write(new Activation('', partition, this.#silo.kind.defaults, 0))
+    write.put(key, undefined)
+    this.add(write)
+    await write.ended
+    return write.isStored
+  }
+
+  #enqueue(write: Write): void {
+    const { signal } = this.#silo
+    write.slot = this.#heads.add(write)
+    if (write.redoCommit !== write || hasVersions(this.#silo)) return this.#route(write)
+    enableVersions(this.#silo).then(
+      () => signal.aborted || this.#route(write),
+      (error: unknown) => signal.aborted || this.#onRefused(write, asAlthingError(error)),
+    )
+  }
+
+  #route(write: Write): void {
+    const { store } = write.actor.partition
+    if (store.isCurrent) this.#batcherOf(store.home).add(write)
+    else void this.#reroute(write)
+  }
+
+  /** For a write that has not been stored. It follows its partition, unless another host has taken over. */
+  async #reroute(write: Write): Promise<void> {
+    const mayWrite = await write.actor.partition.store.relocate(write.fence)
+    if (this.#silo.signal.aborted) return
+    if (mayWrite) return this.#route(write)
+    this.#onRefused(write, undefined)
+    this.#silo.dispatcher.scheduler.resume()
+  }
+
+  #batcherOf(home: HomeLink): Batcher<Write> {
+    const known = this.#batchers.get(home)
+    if (known !== undefined) return known
+    const { world, settings, homes, dispatcher } = this.#silo
+    const committer = new Committer(this.#silo, home)
+    const batcher = new Batcher<Write>({
+      world,
+      fullCount: Math.ceil(this.room.operations / 2),
+      lingerMs: settings.lingerMs,
+      fit: (writes) => this.#fit(writes),
+      run: (writes, lane) =>
+        homes.beforeMoves(this.#store(committer, writes, lane)).then(() => dispatcher.scheduler.resume()),
+    })
+    this.#batchers.set(home, batcher)
+    return batcher
+  }
+
+  #fit(writes: readonly Write[]): number {
+    const sum: Size = { operations: 0, bytes: 0, receiptBytes: 0 }
+    const groups = new Set([writes[0]?.receiptGroup])
+    let count = 0
+    for (const write of writes) {
+      // The room leaves out the key of only one receipt record.
+      if (groups.size < groups.add(write.receiptGroup).size) sum.operations++
+      if (count > 0 && !fitsBeside(sum, write, this.room)) break
+      count++
+      sum.operations += write.operations
+      sum.bytes += write.bytes
+      sum.receiptBytes += write.receiptBytes
+    }
+    return count
+  }
+
+  async #store(committer: Committer, writes: readonly Write[], lane: number): Promise<void> {
+    for (const write of writes) write.isSealed = true
+    const requests = () => writes.flatMap(({ answers }) => answers)
+    const end = await inTraceOf(requests, () => committer.commit(writes, lane, ++this.#batchCount))
+    if (this.#silo.signal.aborted) return
+    if (end === 'stored') for (const write of writes) this.#onStored(write)
+    else if (end === 'displaced') for (const write of writes) void this.#reroute(write)
+    else if (typeof end === 'string') this.#silo.end(end)
+    else if (writes.length === 1 || (end.code === 'no-space' && !writes.some(deletes)))
+      for (const write of writes) this.#onRefused(write, end)
+    else {
+      // Halving finds the writes that the store objects to, and lets the others through.
+      const half = Math.ceil(writes.length / 2)
+      await this.#store(committer, writes.slice(0, half), lane)
+      await this.#store(committer, writes.slice(half), lane)
+    }
+  }
+
+  #onStored(write: Write): void {
+    write.isStored = true
+    this.#silo.deliveries.committed(write)
+    this.#takeOff(write)
+    if (write.next !== undefined) this.#enqueue(write.next)
+    else this.#settle(write.actor)
+    for (const answer of write.answers) give(answer)
+  }
+
+  /** The calls that made this write fail, if there is an error. Those that only saw it, or came after it, run again on the stored state. */
+  #onRefused(first: Write, error: AlthingError | undefined): void {
+    const { actor } = first
+    this.#settle(actor)
+    // Its state in memory is ahead of the store. While it activates, only a migration or a redo log writes.
+    this.#silo.catalog.apply(actor, 'deactivate', actor.phase === 'activating' ? error : undefined)
+    for (let write: Write | undefined = first; write !== undefined; write = write.next) {
+      const commit = write.redoCommit ?? write
+      this.#takeOff(write)
+      for (const { request, receipt, operation, value } of write.answers) {
+        operation?.end('failed', error)
+        if (receipt !== undefined && !commit.isStored) actor.partition.receipts.delete(receipt)
+        const isStop = request.method === builtIn.cancel || isCancellation(value)
+        if (!isStop) actor.partition.receipts.delete(outcomeName(request))
+        if (error !== undefined && commit === first && (receipt ?? request.mailKey) !== undefined)
+          request.refuse(error)
+        else request.again(commit.isStored)
+      }
+    }
+  }
+
+  #takeOff(write: Write): void {
+    write.end()
+    this.#heads.take(write.slot)
+    this.unstoredBytes -= write.bytes
+    this.waitingCount -= write.answers.length
+  }
+
+  #settle(actor: Activation): void {
+    actor.lastWrite = undefined
+    actor.partition.unstoredCount--
+  }
+}
+
+/** A full store may take such a write alone. */
+function deletes({ values, spans }: Write): boolean {
+  return spans !== undefined || [...values.values()].includes(undefined)
+}

@@ -1,0 +1,182 @@
+import type { ActorHost, ActorService } from '../../src/blocks/actors/index.ts'
+import type { Store } from '../../src/core/contracts/store.ts'
+import type { World } from '../../src/core/contracts/world.ts'
+import { LeaseKeeper } from '../../src/core/leases/lease-keeper.ts'
+import type { SimulatedProcess, Simulation } from '../../src/testing/world/index.ts'
+import { distantStore, sleep } from './distant-store.ts'
+import { openWorkers } from './interpreter.ts'
+import { Ledger, type Reply, type Stop } from './ledger.ts'
+import { type Action, type Program, ProgramGenerator, type Work } from './program.ts'
+
+/** The exports under test, from this checkout or from an earlier release. */
+export interface Build {
+  openLocalStore(options: { readonly world: World }): Promise<Store>
+  readonly ActorService: typeof ActorService
+  readonly Simulation: typeof Simulation
+}
+
+type Workers = ReturnType<typeof openWorkers>
+
+interface Machine {
+  readonly process: SimulatedProcess
+  readonly host: Promise<ActorHost>
+}
+
+const horizonMs = 60_000
+const messageOf = (error: unknown): string => (error as Error).message
+
+/** Generates the program of this seed, runs it and checks its ledger. */
+export async function runProgram(build: Build, seed: number): Promise<{ program: Program; ledger: Ledger }> {
+  const simulation = new build.Simulation({ seed, logCapacity: 0 })
+  const program = new ProgramGenerator(simulation.random('program')).program()
+  const ledger = new Ledger(program)
+  let isOver = false
+  simulation.process('client', async (world) => {
+    const stores = [await build.openLocalStore({ world })]
+    if (program.steps.some(({ type }) => type === 'move')) stores.push(await build.openLocalStore({ world }))
+    await new Scene({ build, simulation, program, ledger, world, stores }).play()
+    isOver = true
+  })
+  await simulation.runUntil(() => isOver || simulation.nowMs > horizonMs)
+  ledger.expect(
+    isOver,
+    'all work ends',
+    program.steps.map(({ type }) => type),
+  )
+  if (isOver) ledger.check()
+  return { program, ledger }
+}
+
+interface Setting {
+  readonly build: Build
+  readonly simulation: Simulation
+  readonly program: Program
+  readonly ledger: Ledger
+  /** Of the client, which is never killed. */
+  readonly world: World
+  /** The main store, and another home if the program moves. */
+  readonly stores: readonly Store[]
+}
+
+class Scene {
+  readonly #setting: Setting
+  readonly #workers: Workers
+  /** The hosts that are not stopping, oldest first. */
+  readonly #machines: Machine[] = []
+  readonly #onTxn = new Map<string, () => void>()
+
+  constructor(setting: Setting) {
+    this.#setting = setting
+    this.#workers = this.#open('client', setting.world)
+  }
+
+  async play(): Promise<void> {
+    const { program, ledger, world } = this.#setting
+    await this.#join()
+    await Promise.all(program.steps.map((step) => sleep(world, step.atMs).then(() => this.#act(step))))
+    while (await this.#hasBacklog()) await sleep(world, 300)
+    for (const id of new Set(ledger.runs.map(({ work }) => work.actor)))
+      ledger.lists.set(id, await this.#workers.call(id, 'done'))
+    const letters = await this.#workers.deadLetters()
+    ledger.deadLetters = letters.map(({ input }) => /w\d+/.exec(input)?.[0] ?? input)
+  }
+
+  #open(host: string, world: World): Workers {
+    const { build, program, ledger, simulation, stores } = this.#setting
+    const onTxn = () => this.#onTxn.get(host)?.()
+    const [store, home] = stores.map((each) => distantStore(each, world, onTxn)) as [Store, Store]
+    // The default keeper's table of leases would be a tenth of a program's cost.
+    const keeper = new LeaseKeeper(store, world, { maxLeases: 8 })
+    const service = new build.ActorService({ store, world, keeper, openHome: async () => home })
+    return openWorkers(service, program, { host, world, ledger, nowMs: () => simulation.nowMs })
+  }
+
+  #act(action: Action): unknown {
+    switch (action.type) {
+      case 'start':
+        return this.#start(action.work, action.isKeyed ? action.work.name : undefined)
+      case 'cancel':
+      case 'destroy':
+        return this.#stop({ ...action, atMs: this.#setting.simulation.nowMs })
+      case 'ask':
+        return this.#ask(action.path)
+      case 'drop':
+        return this.#setting.simulation.network.breakConnections('client', undefined, 50)
+      case 'join':
+        return this.#join()
+      case 'deploy':
+        return this.#deploy()
+      case 'kill':
+        return this.#kill(action.afterTxns)
+      case 'move':
+        return this.#workers.setHomes(['other'])
+    }
+  }
+
+  async #start(work: Work, key: string | undefined): Promise<void> {
+    if (work.via === 'tell') return await this.#workers.tell(work.actor, 'work', work, { key })
+    const call = (retry: number): Promise<Reply> =>
+      this.#workers.call(work.actor, 'work', { ...work, retry }, { key }).catch(messageOf)
+    const replies = [await call(0)]
+    if (key !== undefined && replies[0] === 'planned') replies.push(await call(1))
+    this.#setting.ledger.replies.set(work.name, replies)
+  }
+
+  async #stop(stop: Stop): Promise<void> {
+    this.#setting.ledger.stops.push(stop)
+    stop.result = await this.#workers[stop.type](stop.actor).catch(messageOf)
+  }
+
+  async #ask(path: readonly string[]): Promise<void> {
+    const { ledger } = this.#setting
+    const reply = await this.#workers.call(path[0] as string, 'ask', path.slice(1)).catch(messageOf)
+    const expected = new Set(path).size < path.length ? 'cycle' : 'answered'
+    ledger.expect(
+      reply.includes(expected) || reply.includes('cancelled'),
+      'only a call cycle is refused',
+      reply,
+    )
+  }
+
+  #join(): Promise<ActorHost> {
+    const { simulation } = this.#setting
+    const name = `host${simulation.processes.length}`
+    let started: (host: ActorHost) => void
+    const host = new Promise<ActorHost>((resolve) => (started = resolve))
+    const process = simulation.process(name, async (world) => started(await this.#open(name, world).host()))
+    this.#machines.push({ process, host })
+    return host
+  }
+
+  /** Starts a new host, and returns the oldest. */
+  async #replace(): Promise<Machine> {
+    const oldest = this.#machines.shift() as Machine
+    await Promise.all([this.#join(), oldest.host])
+    return oldest
+  }
+
+  async #deploy(): Promise<void> {
+    const { host } = await this.#replace()
+    await (await host).close()
+  }
+
+  async #kill(afterTxns: number): Promise<void> {
+    const { world, ledger } = this.#setting
+    const { process } = await this.#replace()
+    let left = afterTxns
+    const counted = new Promise<void>((resolve) =>
+      this.#onTxn.set(process.name, () => --left > 0 || resolve()),
+    )
+    if (left > 0) await Promise.race([counted, sleep(world, 1_000)])
+    ledger.killed.add(process.name)
+    process.crash('kill')
+  }
+
+  async #hasBacklog(): Promise<boolean> {
+    const then = ['mail', 'due', 'outbox', 'relay']
+      .map((family) => `/althing/actors/workers/${family}`)
+      .map((key) => ({ op: 'range', key: `${key}/`, end: `${key}0`, countOnly: true }) as const)
+    const { replies } = await (this.#setting.stores.at(-1) as Store).txn({ then })
+    return replies.some((reply) => reply.op === 'range' && reply.count > 0)
+  }
+}
