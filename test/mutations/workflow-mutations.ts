@@ -7,8 +7,8 @@ export const workflowMutations: readonly Mutation[] = [
     find: "step.undo?.state !== 'open'",
     replace: "step.undo?.state !== 'open' || step.state !== 'done'",
     source: 'a step without an answer may have happened',
-    expected: ['all-or-nothing', 'nothing-left-behind', 'calls-end'],
-    recipe: 'transactions',
+    test: 'blocks/workflows/saga.test.ts',
+    title: 'a failure undoes|before its end',
   },
   {
     name: 'refund-overtakes-charge',
@@ -52,8 +52,8 @@ export const workflowMutations: readonly Mutation[] = [
     find: '[isAbsent(cancelKey)]',
     replace: '[]',
     source: 'a saga must not complete after its cancellation was acknowledged',
-    expected: ['all-or-nothing', 'nothing-left-behind', 'calls-end'],
-    recipe: 'transactions',
+    test: 'blocks/workflows/saga.test.ts',
+    title: 'a failure undoes|before its end',
   },
   {
     name: 'workflow-retried-step-counts-as-clean',
