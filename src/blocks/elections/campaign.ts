@@ -1,3 +1,4 @@
+import { listenForAbort } from '../../core/base/listen-for-abort.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { KeyValue, Store } from '../../core/contracts/store.ts'
@@ -108,7 +109,7 @@ export class Campaign {
     const outcome = createDeferred<ExclusiveHold | undefined>()
     const onAbort = (): void => outcome.reject(abortedError(signal))
     const onLost = (): void => outcome.resolve(undefined)
-    signal.addEventListener('abort', onAbort, { once: true })
+    const unlisten = listenForAbort(signal, onAbort)
     lease.lost.addEventListener('abort', onLost, { once: true })
     if (signal.aborted) onAbort()
     if (!lease.isValid) onLost()
@@ -129,7 +130,7 @@ export class Campaign {
       return await outcome.promise
     } finally {
       following.abort()
-      signal.removeEventListener('abort', onAbort)
+      unlisten()
       lease.lost.removeEventListener('abort', onLost)
     }
   }

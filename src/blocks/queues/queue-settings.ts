@@ -6,7 +6,7 @@ import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { QueueLimits, Rate } from '../../core/contracts/job-store.ts'
-import { type BackoffOption, backoffRange } from '../../core/retries/retry-policy.ts'
+import type { BackoffOption } from '../../core/retries/retry-policy.ts'
 
 /** A rate limit over a sliding window. */
 export interface RateOption {
@@ -89,7 +89,8 @@ export function queueSettings(options: QueueSettingsOptions = {}): QueueSettings
 export function backoffFrom(options: BackoffOption = {}): BackoffRange {
   warnOfUnknownOptions(options, ['first', 'max', 'most'])
   const { first, most } = withDefaults({ first: '1s', most: '1h' }, resolveAliases(options, { max: 'most' }))
-  return backoffRange({ first, [maxName(options)]: most }, { minMs: 0, maxMs: 0 })
+  const minMs = durationArgument('backoff.first', first)
+  return { minMs, maxMs: Math.max(minMs, durationArgument(`backoff.${maxName(options)}`, most)) }
 }
 
 /** Errors name the option as the caller spelled it. */

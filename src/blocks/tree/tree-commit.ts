@@ -1,4 +1,6 @@
 /** Plans on linearizable reads, for callers that have no copy of the store: two rounds for each change. */
+import { untilAborted } from '../../core/contracts/waiting.ts'
+import { withTurn } from '../../core/block/with-turn.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
 import type {
@@ -59,14 +61,25 @@ export async function readPaths(
 }
 
 /** All steps in one transaction, or none. Rejects with the first refusal of a step, and with `too-large` if they do not fit. */
-export async function commitSteps(
+export function commitSteps(
+  place: TreePlace,
+  steps: readonly CommittedStep[],
+  options: WriteOptions = {},
+): Promise<readonly TreeResult[]> {
+  return withTurn(place.store, (turn) => commitInTurn(place, steps, options, turn))
+}
+
+async function commitInTurn(
   { store, world }: TreePlace,
   steps: readonly CommittedStep[],
-  { fence, ...options }: WriteOptions = {},
+  { fence, ...options }: WriteOptions,
+  turn: (key: string) => Promise<void>,
 ): Promise<readonly TreeResult[]> {
   const named = steps.flatMap(pathsOf)
   let paths = [...new Set(named)]
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    // The second attempt commutes with other new children. A conflict after that is over one node or its counter.
+    if (attempt > 1) await untilAborted(turn(`tree ${named[0]}`), options.signal)
     const { reads } = await readPaths(store, paths, options)
     const planOf = (each: readonly TreeStep[]) => {
       const plan = new TreePlan({ read: (path) => reads.get(path), nowMs: Math.round(world.clock.wallMs()) })

@@ -1,3 +1,4 @@
+import { BurstTracker, type PendingCall } from '../../core/admission/burst-tracker.ts'
 import { AdmissionQueue } from '../../core/admission/admission-queue.ts'
 import type { AlthingError } from '../../core/contracts/errors.ts'
 import {
@@ -21,14 +22,17 @@ const minWindow = 4
  * each reply.
  */
 export class CallWindow {
+  /** Of the calls in flight and those that wait. */
+  readonly bursts: BurstTracker
   readonly #world: World
   readonly #queue: AdmissionQueue
   readonly #reserveShare: ReserveShare
   #narrowUntilMs = 0
 
-  constructor(world: World, reserveShare = withoutBlocks) {
+  constructor(world: World, reserveShare = withoutBlocks, bursts = new BurstTracker(world)) {
     this.#reserveShare = reserveShare
     this.#world = world
+    this.bursts = bursts
     this.#queue = new AdmissionQueue(world, {
       place: 'store',
       concurrency: maxWindow,
@@ -48,19 +52,24 @@ export class CallWindow {
 
   /**
    * Waits until another call may be sent. Throws if load shedding rejects the call at once. `subject` is the
-   * write to send, or the key to read.
+   * write to send, or the key to read. Resolves with the call's deadline, which moves while earlier calls are answered.
    */
-  wait(subject: StoreMutation | string, deadlineMs: number, options: CallOptions): Promise<void> {
+  wait(subject: StoreMutation | string, deadlineMs: number, options: CallOptions): Promise<number> {
     const queue = this.#queue
     const nowMs = this.#world.clock.monotonicMs()
     if (nowMs > this.#narrowUntilMs) queue.concurrency = maxWindow
-    let settle: Settle<void> | undefined
+    let settle: Settle<number> | undefined
     let refused: unknown
+    const timeoutMs = deadlineMs - nowMs
+    let pending: PendingCall | undefined
+    const movedDeadlineMs = (): number => pending?.deadlineMs(deadlineMs, timeoutMs) ?? deadlineMs
     const ticket = queue.wait({
       caller: blockOf(subject),
       isFinishing: typeof subject !== 'string' && this.finishesWork(subject),
-      deadlineMs,
-      start: () => settle?.resolve(),
+      get deadlineMs() {
+        return movedDeadlineMs()
+      },
+      start: () => settle?.resolve(movedDeadlineMs()),
       refuse: (error) => {
         refused = error
         settle?.reject(error)
@@ -68,8 +77,9 @@ export class CallWindow {
     })
     if (ticket === undefined) throw refused
     const abandoned = (): void => void queue.cancel(ticket)
-    const bound = { timeoutMs: deadlineMs - nowMs, outcome: () => 'none' as const, abandoned }
-    const entered = withDeadline<void>(this.#world, options, bound, (given) => (settle = given))
+    const bursts = { begin: () => (pending = this.bursts.begin(options, true)) }
+    const bound = { timeoutMs, bursts, outcome: () => 'none' as const, abandoned }
+    const entered = withDeadline<number>(this.#world, options, bound, (given) => (settle = given))
     // The signal had fired already, or the timeout is invalid.
     if (settle === undefined) abandoned()
     return entered

@@ -1,3 +1,4 @@
+import type { BurstTracker, PendingCall } from '../../core/admission/burst-tracker.ts'
 import { backoffMs } from '../../core/base/backoff.ts'
 import { AlthingError, type ErrorCode, isAlthingError, withOutcome } from '../../core/contracts/errors.ts'
 import { retryAfterMsOf } from '../../core/contracts/retry-after.ts'
@@ -28,6 +29,7 @@ export interface CallRequest<T> {
   decode(body: unknown): T
   readonly options: CallOptions
   readonly timeoutMs: number
+  readonly bursts?: BurstTracker
   /** The node may hold the request this long before it answers. Meanwhile, the connection's pings detect a dead node. */
   readonly holdMs?: number | undefined
   /** Hears of each failure after which the call is made again. */
@@ -62,18 +64,20 @@ export function callCluster<T>(world: World, pool: EndpointPool, request: CallRe
   const call = new Call(world, pool, request)
   const bound = {
     timeoutMs: request.timeoutMs,
+    bursts: request.bursts,
     outcome: () => call.outcome,
     abandoned: () => call.abandon(),
     lastError: () => call.lastError,
   }
-  return withDeadline<T>(world, request.options, bound, (settle) => call.start(settle))
+  return withDeadline<T>(world, request.options, bound, (settle, pending) => call.start(settle, pending))
 }
 
 class Call<T> {
   readonly #world: World
   readonly #pool: EndpointPool
   readonly #request: CallRequest<T>
-  readonly #deadlineMs: number
+  readonly #fixedDeadlineMs: number
+  #pending: PendingCall | undefined
   #settle: Settle<T> | undefined
   #attempts = 0
   #ended = false
@@ -97,7 +101,7 @@ class Call<T> {
     this.#world = world
     this.#pool = pool
     this.#request = request
-    this.#deadlineMs = world.clock.monotonicMs() + request.timeoutMs
+    this.#fixedDeadlineMs = world.clock.monotonicMs() + request.timeoutMs
   }
 
   get outcome(): 'none' | 'unknown' | undefined {
@@ -105,7 +109,12 @@ class Call<T> {
     return this.#mayBeApplied || this.#isUnderWay ? 'unknown' : 'none'
   }
 
-  start(settle: Settle<T>): void {
+  get #deadlineMs(): number {
+    return this.#pending?.deadlineMs(this.#fixedDeadlineMs, this.#request.timeoutMs) ?? this.#fixedDeadlineMs
+  }
+
+  start(settle: Settle<T>, pending: PendingCall | undefined): void {
+    this.#pending = pending
     this.#settle = settle
     this.#closeListener = this.#pool.onClose(() => this.#closed())
     this.#attempt()
@@ -179,8 +188,12 @@ class Call<T> {
       const wasPaused = isFirstWait && this.#world.clock.monotonicMs() - sentMs > waitMs + attemptTimeoutMs
       isFirstWait = false
       // Reconnecting would send every call in flight to a busy node again.
-      if (connection.isBusy || isHasty() || wasPaused) {
-        this.#timer = this.#world.timers.after(attemptTimeoutMs, unanswered)
+      const isBusy = connection.isBusy || isHasty() || wasPaused
+      const movedMs = connection.framesReceived > framesReceived ? this.#pending?.movedMs : undefined
+      const moreMs =
+        attemptTimeoutMs - (isBusy ? 0 : this.#world.clock.monotonicMs() - (movedMs ?? -Infinity))
+      if (moreMs >= 1) {
+        this.#timer = this.#world.timers.after(moreMs, unanswered)
         return
       }
       isAnswered = true

@@ -154,15 +154,15 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     const body = [encodeRangeRequest(request), nodeConsistency(options)]
     // Any node can answer these, so they must not wait behind calls that need a quorum.
     if (readsOwnCopy(options)) return await this.#read(methods.range, options, decodeRangeReply, () => body)
-    let call: CallOptions = options
+    let timeoutMs = options.timeoutMs ?? this.#timeoutMs
     if (!this.#window.tryEnter()) {
-      const deadlineMs = this.#world.clock.monotonicMs() + (options.timeoutMs ?? this.#timeoutMs)
-      await this.#window.wait(request.key, deadlineMs, options)
-      call = { ...options, timeoutMs: deadlineMs - this.#world.clock.monotonicMs() }
+      const { clock } = this.#world
+      timeoutMs =
+        (await this.#window.wait(request.key, clock.monotonicMs() + timeoutMs, options)) - clock.monotonicMs()
     }
     try {
       if (this.#isClosed) throw closedError()
-      return await this.#call(methods.range, body, undefined, decodeRangeReply, call)
+      return await this.#call(methods.range, body, undefined, decodeRangeReply, options, { timeoutMs })
     } finally {
       this.#window.leave()
     }
@@ -341,17 +341,17 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     const encoded = body()
     if (this.#isClosed) throw closedError()
     const isLocal = readsOwnCopy(options)
-    return this.#call(method, encoded, undefined, decode, options, isLocal)
+    return this.#call(method, encoded, undefined, decode, options, { isLocal })
   }
 
   protected override async mutate(mutation: StoreMutation, options: CallOptions): Promise<StoreReply> {
     validateMutation(mutation)
     if (this.#isClosed) throw closedError('none')
-    const deadlineMs = this.#world.clock.monotonicMs() + (options.timeoutMs ?? this.#timeoutMs)
+    let deadlineMs = this.#world.clock.monotonicMs() + (options.timeoutMs ?? this.#timeoutMs)
     const entering = this.#window.tryEnter() ? undefined : this.#window.wait(mutation, deadlineMs, options)
     // What was checked is what is sent, whatever the caller does with its buffers while the call waits.
     const own = entering === undefined && this.#stamps !== undefined ? mutation : ownCopy(mutation)
-    if (entering !== undefined) await entering
+    if (entering !== undefined) deadlineMs = await entering
     let stamps = this.#stamps
     try {
       if (this.#isClosed) throw closedError('none')
@@ -372,15 +372,14 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     stamps: CommandStamps,
     mutation: StoreMutation,
     deadlineMs: number,
-    { signal }: CallOptions,
+    options: CallOptions,
   ): Promise<StoreReply> {
     const stamp = stamps.take()
     try {
       // The stamp apart: a copy made by `ownCopy` brings that of no session along.
       const command = encodeMutation(mutation, stamp)
       const timeoutMs = deadlineMs - this.#world.clock.monotonicMs()
-      const options = signal === undefined ? { timeoutMs } : { timeoutMs, signal }
-      return await this.#call(methods.mutate, command, mutation, replyFrom, options)
+      return await this.#call(methods.mutate, command, mutation, replyFrom, options, { timeoutMs })
     } finally {
       stamps.settle(stamp)
     }
@@ -427,9 +426,8 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
     mutation: StoreMutation | undefined,
     decode: (body: unknown) => T,
     options: CallOptions,
-    isLocal = false,
+    { isLocal = false, timeoutMs = options.timeoutMs ?? this.#timeoutMs },
   ): Promise<T> {
-    const timeoutMs = options.timeoutMs ?? this.#timeoutMs
     const isNewWork = (): boolean => mutation === undefined || !this.#window.finishesWork(mutation)
     const request = {
       method,
@@ -437,6 +435,7 @@ export class ClusterStore<Link = unknown> extends CommandStore implements Store 
       isMutation: mutation !== undefined,
       isNewWork,
       isLocal,
+      bursts: this.#window.bursts,
       decode,
       options,
       timeoutMs,

@@ -1,3 +1,5 @@
+import type { BurstTracker, PendingCall } from '../../core/admission/burst-tracker.ts'
+import { listenForAbort } from '../../core/base/listen-for-abort.ts'
 import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -19,6 +21,8 @@ export interface Settle<T> {
 
 export interface Bound {
   readonly timeoutMs: number
+  /** The client's other calls, behind which this one may wait. */
+  readonly bursts?: Pick<BurstTracker, 'begin'> | undefined
   /** What may have happened when the caller gives up. Asked at that moment. */
   outcome(): 'none' | 'unknown' | undefined
   /** The caller gave up: stop what is under way. */
@@ -32,7 +36,7 @@ export function withDeadline<T>(
   world: Pick<World, 'timers'>,
   options: CallOptions,
   bound: Bound,
-  start: (settle: Settle<T>) => void,
+  start: (settle: Settle<T>, pending: PendingCall | undefined) => void,
 ): Promise<T> {
   const { signal } = options
   if (Number.isNaN(bound.timeoutMs)) {
@@ -58,24 +62,24 @@ export function withDeadline<T>(
       const code = last?.code === 'unavailable' || last?.code === 'permission-denied' ? last.code : 'timeout'
       giveUp(withOutcomeOf(code, timeoutText(last, bound.timeoutMs), last))
     }
-    const timer = world.timers.after(bound.timeoutMs, onTimeout, true)
+    if (signal?.aborted === true) {
+      const cause: unknown = signal.reason
+      return reject(
+        new AlthingError('aborted', 'the call was aborted before it began', { cause, outcome: 'none' }),
+      )
+    }
+    const pending = bound.bursts?.begin(options)
+    const timer = (pending ?? world.timers).after(bound.timeoutMs, onTimeout, true)
+    let unlisten = signal && listenForAbort(signal, onAbort)
     const finish = (): void => {
       timer.cancel()
-      signal?.removeEventListener('abort', onAbort)
+      pending?.end()
+      unlisten?.()
+      unlisten = undefined
     }
-    if (signal?.aborted === true) {
-      timer.cancel()
-      reject(
-        new AlthingError('aborted', 'the call was aborted before it began', {
-          cause: signal.reason,
-          outcome: 'none',
-        }),
-      )
-      return
-    }
-    signal?.addEventListener('abort', onAbort, { once: true })
-    start({
+    const settle: Settle<T> = {
       resolve: (value) => {
+        pending?.answered()
         finish()
         resolve(value)
       },
@@ -83,7 +87,8 @@ export function withDeadline<T>(
         finish()
         reject(error as Error)
       },
-    })
+    }
+    start(settle, pending)
   })
 }
 

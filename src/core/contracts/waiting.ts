@@ -1,3 +1,4 @@
+import { listenForAbort } from '../base/listen-for-abort.ts'
 import { type BackoffRange, backoffMs } from '../base/backoff.ts'
 import { createDeferred } from '../base/deferred.ts'
 import { AlthingError, isAlthingError } from './errors.ts'
@@ -21,13 +22,13 @@ export async function untilAborted<T>(
   const aborted = createDeferred<never>()
   const onAbort = (): void => aborted.reject(reason(signal))
   if (signal.aborted) onAbort()
-  else signal.addEventListener('abort', onAbort, { once: true })
+  const unlisten = listenForAbort(signal, onAbort)
   // The loser of the race may reject later, when nobody listens any more.
   promise.catch(() => {})
   try {
     return await Promise.race([aborted.promise, promise])
   } finally {
-    signal.removeEventListener('abort', onAbort)
+    unlisten()
   }
 }
 
@@ -53,15 +54,15 @@ export async function pause(
   const elapsed = createDeferred<void>()
   const onAbort = (): void => elapsed.resolve()
   const timer = world.timers.after(delayMs, onAbort, isAwaited)
-  signal?.addEventListener('abort', onAbort, { once: true })
+  const unlisten = signal && listenForAbort(signal, onAbort)
   await elapsed.promise
   timer.cancel()
-  signal?.removeEventListener('abort', onAbort)
+  unlisten?.()
 }
 
 /** Resolves once `promise` has settled in either way, or after `delayMs`. The promise goes on by itself. `isAwaited`: see `Timers.after`. */
 export async function settledWithin(
-  world: Pick<World, 'timers'>,
+  world: { readonly timers: Pick<World['timers'], 'after'> },
   promise: Promise<unknown>,
   delayMs: number,
   isAwaited = true,
@@ -136,10 +137,7 @@ export class WaitLimit {
     if (source === undefined) return this
     const onAbort = (): void => this.#controller.abort(reason(source))
     if (source.aborted) onAbort()
-    else {
-      source.addEventListener('abort', onAbort, { once: true })
-      this.#release.push(() => source.removeEventListener('abort', onAbort))
-    }
+    else this.#release.push(listenForAbort(source, onAbort))
     return this
   }
 

@@ -1,3 +1,4 @@
+import { EntryGate } from '../admission/entry-gate.ts'
 import { detached } from '../base/async-context.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
 import { resolveAliases } from '../contracts/option-aliases.ts'
@@ -30,6 +31,8 @@ export interface LeaseKeeperOptions {
 
 const defaults = { maxStall: '30s', leasesMax: 4096 } as const
 
+const maxGrants = 256
+
 /** How long a lease that was given back waits for its next use before it is revoked. */
 const idleMs = 5_000
 /** Bound on those that wait; more are revoked at once. */
@@ -58,6 +61,8 @@ export class LeaseKeeper {
   readonly #watch: LoopWatch
   readonly #owner: KeptLeaseOwner
   /** Leases that are asked for, and not there yet. */
+  /** A TTL counts from the request, so grants must not queue in the engine. */
+  readonly #grants = new EntryGate(maxGrants)
   #granting = 0
   #renewer: Renewer | undefined
   #hasThread = false
@@ -99,12 +104,13 @@ export class LeaseKeeper {
     if (idle !== undefined) return idle
     const slot = this.size + this.#granting < this.#leasesMax ? this.#freeSlots.pop() : undefined
     if (slot === undefined) {
-      throw refusal('overloaded', 'this process holds too many leases; release some, or raise maxLeases')
+      throw refusal('overloaded', 'this process holds too many leases; release some, or raise maxLeases', {
+        limit: this.#leasesMax,
+      })
     }
     this.#granting += 1
     try {
-      const sentMs = this.#world.clock.monotonicMs()
-      const grant = await this.#grant(ttlMs, options)
+      const { grant, sentMs } = await this.#grant(ttlMs, options)
       return this.#add(grant, slot, sentMs)
     } catch (error) {
       this.#freeSlots.push(slot)
@@ -140,15 +146,23 @@ export class LeaseKeeper {
     }
   }
 
-  async #grant(ttlMs: number, options: CallOptions): Promise<LeaseGrant> {
+  async #grant(ttlMs: number, options: CallOptions): Promise<{ grant: LeaseGrant; sentMs: number }> {
     const { signal, ...rest } = options
+    const { clock } = this.#world
+    const ask = async (served?: () => void) => {
+      signal?.throwIfAborted()
+      const sentMs = clock.monotonicMs()
+      const grant = await this.#store.grantLease({ ttlMs }, rest)
+      served?.()
+      return { grant, sentMs }
+    }
     if (signal?.aborted !== true) {
-      const granting = this.#store.grantLease({ ttlMs }, rest)
+      const granting = rest.timeoutMs === undefined ? this.#grants.pass(clock, signal, ask) : ask()
       try {
         return await untilAborted(granting, signal)
       } catch (error) {
         // The caller has left: a lease that is granted now belongs to nobody.
-        granting.then((grant) => this.#revokeQuietly(grant.lease)).catch(() => {})
+        granting.then(({ grant }) => this.#revokeQuietly(grant.lease)).catch(() => {})
         throw error
       }
     }

@@ -1,3 +1,4 @@
+import { BurstTracker, type PendingCall } from '../admission/burst-tracker.ts'
 import { withTurn } from '../block/with-turn.ts'
 import { settledWithin, untilAborted } from '../contracts/waiting.ts'
 import { writeTxn } from '../contracts/fenced-txn.ts'
@@ -144,6 +145,7 @@ export class TypedStore<Value = unknown> {
   readonly #codec: Codec<Value>
   readonly #clock: Clock | undefined
   readonly #timers: Timers | undefined
+  #updates: BurstTracker | undefined
 
   /**
    * Wraps a raw store. With `clock`, the timeout of {@link update} covers all its attempts rather than each
@@ -327,16 +329,27 @@ export class TypedStore<Value = unknown> {
     options: StoreWriteOptions = {},
   ): Promise<Value | undefined> {
     warnOfUnknownOptions(options, writeOptionNames)
-    const remaining = this.#withinTime(key, options)
-    const timers = this.#timers
-    return await withTurn(this.raw, (turn) =>
-      this.#update(key, change, remaining, () => {
-        const { signal, timeoutMs = Infinity } = remaining()
-        const reached = turn(`update ${key}`)
-        const isLimited = timers !== undefined && timeoutMs < Infinity
-        return untilAborted(isLimited ? settledWithin({ timers }, reached, timeoutMs + 1) : reached, signal)
-      }),
-    )
+    const [clock, timers] = [this.#clock, this.#timers]
+    this.#updates ??= clock && timers && new BurstTracker({ clock, timers })
+    const update = (pending?: PendingCall): Promise<Value | undefined> => {
+      const remaining = this.#withinTime(key, options, pending)
+      return withTurn(this.raw, (turn) =>
+        this.#update(
+          key,
+          change,
+          remaining,
+          () => {
+            const { signal, timeoutMs = updateTimeoutMs } = remaining()
+            const reached = turn(`update ${key}`)
+            const isLimited = pending !== undefined && timeoutMs < Infinity
+            const waited = isLimited ? settledWithin({ timers: pending }, reached, timeoutMs + 1) : reached
+            return untilAborted(waited, signal)
+          },
+          pending,
+        ),
+      )
+    }
+    return await (this.#updates?.run(options, update) ?? update())
   }
 
   async #update(
@@ -344,10 +357,12 @@ export class TypedStore<Value = unknown> {
     change: (current: Value | undefined) => Value | undefined,
     remaining: () => StoreWriteOptions,
     turn: () => Promise<void>,
+    pending: PendingCall | undefined,
   ): Promise<Value | undefined> {
     for (let attempt = 0; attempt < updateAttemptsMax; attempt++) {
       await turn()
       const item = await this.get(key, remaining())
+      pending?.answered()
       const next = change(item?.value)
       const ifRevision = item?.modRevision ?? 0
       // Not the id: other clients of etcd have ids that a number cannot hold.
@@ -367,13 +382,15 @@ export class TypedStore<Value = unknown> {
   }
 
   /** The options of the next of several calls that share one time limit. Throws `timeout` when it is over. */
-  #withinTime(key: string, options: StoreWriteOptions): () => StoreWriteOptions {
+  #withinTime(key: string, options: StoreWriteOptions, pending?: PendingCall): () => StoreWriteOptions {
     const clock = this.#clock
     if (clock === undefined) return () => options
     const limitMs = options.timeoutMs ?? updateTimeoutMs
     const endMs = clock.monotonicMs() + limitMs
     return () => {
-      const timeoutMs = endMs - clock.monotonicMs()
+      const timeoutMs = (pending?.deadlineMs(endMs, limitMs) ?? endMs) - clock.monotonicMs()
+      // While the burst moves, the engine's default timeout lets this call wait in its queue too.
+      if (pending?.waitsInBurst === true && timeoutMs > limitMs / 2) return options
       if (timeoutMs > 0) return { ...options, timeoutMs }
       const problem = `could not update ${key} within ${limitMs} ms: other writes to this key came first; raise timeoutMs, or use a counter`
       throw refusal('timeout', problem, { isContended: true })

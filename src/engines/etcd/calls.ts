@@ -1,3 +1,4 @@
+import { BurstTracker, type PendingCall } from '../../core/admission/burst-tracker.ts'
 import { backoffMs } from '../../core/base/backoff.ts'
 import { AlthingError, asAlthingError, type ErrorCode, withOutcome } from '../../core/contracts/errors.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
@@ -67,6 +68,7 @@ export class EtcdCalls {
   /** Of a call that does not say itself. */
   readonly timeoutMs: number
   readonly #running = new Set<{ close(): void }>()
+  readonly #bursts: BurstTracker
   #bytes = 0
 
   constructor(
@@ -76,6 +78,7 @@ export class EtcdCalls {
   ) {
     this.#world = world
     this.#endpoints = endpoints
+    this.#bursts = new BurstTracker(world)
     this.timeoutMs = options.timeoutMs ?? defaultTimeoutMs
     this.#authentication = new Authentication(world, options.user)
   }
@@ -89,14 +92,15 @@ export class EtcdCalls {
     const call = new Call<T>(this.#world, this.#endpoints, this.#authentication, request, timeoutMs)
     const bound = {
       timeoutMs,
+      bursts: this.#bursts,
       outcome: () => call.outcome,
       abandoned: () => call.abandon(),
       lastError: () => call.lastError(),
     }
-    return withDeadline<T>(this.#world, request.options, bound, (settle) => {
+    return withDeadline<T>(this.#world, request.options, bound, (settle, pending) => {
       this.#running.add(call)
       this.#bytes += bytes
-      call.start(settle, () => {
+      call.start(settle, pending, () => {
         if (this.#running.delete(call)) this.#bytes -= bytes
       })
     })
@@ -137,6 +141,7 @@ class Call<T> {
   readonly #deadlineMs: number
   #settle: Settle<T> | undefined
   #over: (() => void) | undefined
+  #pending: PendingCall | undefined
   #attempts = 0
   #isOver = false
   #isUnderWay = false
@@ -168,7 +173,8 @@ class Call<T> {
     return this.#mayBeApplied || this.#isUnderWay ? 'unknown' : 'none'
   }
 
-  start(settle: Settle<T>, over: () => void): void {
+  start(settle: Settle<T>, pending: PendingCall | undefined, over: () => void): void {
+    this.#pending = pending
     this.#settle = settle
     this.#over = over
     this.#attempt()
@@ -226,12 +232,11 @@ class Call<T> {
     const done = (error: AlthingError | undefined, value?: T): void => {
       if (isDone) return
       isDone = true
-      silence.cancel()
+      this.#timer?.cancel()
       if (error === undefined) this.#succeeded(value as T)
       else this.#failed(error, endpoint)
     }
-    const silence = this.#watchSilence(endpoint, done)
-    this.#timer = silence
+    this.#timer = this.#watchSilence(endpoint, done)
     const headers = { token, needsLeader: this.#request.needsLeader ?? true }
     this.#cancel = this.#request.attempt(endpoint, headers, done)
   }
@@ -246,6 +251,9 @@ class Call<T> {
     this.#askedAt = endpoint
     endpoint.unansweredSinceMs ??= sentMs
     return this.#world.timers.after(silenceMs, () => {
+      // Sending it again would only put it at the back of the burst.
+      if ((this.#pending?.movedMs ?? -Infinity) > sentMs)
+        return void (this.#timer = this.#watchSilence(endpoint, done))
       const isSilent = endpoint.generation === generation && endpoint.lastHeardMs < sentMs
       if (isSilent) this.#endpoints.distrust(endpoint)
       if (this.#request.repetition === 'once') return
@@ -292,7 +300,8 @@ class Call<T> {
   #again(error: AlthingError): void {
     this.lastError = () => error
     const delayMs = backoffMs(this.#world.random, pauses, this.#attempts++)
-    if (this.#world.clock.monotonicMs() + delayMs >= this.#deadlineMs) return
+    const isLate = this.#world.clock.monotonicMs() + delayMs >= this.#deadlineMs
+    if (isLate && this.#pending?.waitsInBurst !== true) return
     this.#timer = this.#world.timers.after(delayMs, () => this.#attempt())
   }
 

@@ -1,3 +1,4 @@
+import { BurstTracker } from '../../core/admission/burst-tracker.ts'
 import { localCapabilities } from './local-capabilities.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import type { Blobs } from '../../core/contracts/blobs.ts'
@@ -171,6 +172,7 @@ export class LocalStore extends CommandStore implements Store {
   #topics: Promise<LocalLogs> | undefined
   #blobs: Promise<LocalBlobs> | undefined
   #jobs: Promise<() => JobStore> | undefined
+  readonly #bursts: BurstTracker
   #closing: Promise<void> | undefined
 
   /** Use `openLocalStore`, which also opens the storage. */
@@ -185,6 +187,7 @@ export class LocalStore extends CommandStore implements Store {
   ) {
     super()
     this.#world = world
+    this.#bursts = new BurstTracker(world)
     this.host = host
     this.#release = release
     this.#loadTopics = loadTopics
@@ -346,7 +349,11 @@ export class LocalStore extends CommandStore implements Store {
     validateMutation(mutation)
     if (this.#closing !== undefined) throw closedError('none')
     const command: StoreCommand = { session: 0, sequence: 0, acknowledged: 0, ...mutation }
-    const bound = { timeoutMs: options.timeoutMs ?? defaultTimeoutMs, outcome: () => 'unknown' as const }
+    const bound = {
+      timeoutMs: options.timeoutMs ?? defaultTimeoutMs,
+      bursts: this.#bursts,
+      outcome: () => 'unknown' as const,
+    }
     return withDeadline<StoreReply>(this.#world, options, bound, (settle) => {
       // The log and the model take the bytes of this moment: the caller's buffers are its own again when the call returns.
       const data = encodeCommand(command)
@@ -360,7 +367,11 @@ export class LocalStore extends CommandStore implements Store {
   async #read<T>(options: CallOptions, validate: () => void, start: (done: Callback<T>) => void): Promise<T> {
     validate()
     if (this.#closing !== undefined) throw closedError()
-    const bound = { timeoutMs: options.timeoutMs ?? defaultTimeoutMs, outcome: () => undefined }
+    const bound = {
+      timeoutMs: options.timeoutMs ?? defaultTimeoutMs,
+      bursts: this.#bursts,
+      outcome: () => undefined,
+    }
     return withDeadline<T>(this.#world, options, bound, (settle) => {
       start((error, value) => {
         if (error === undefined) settle.resolve(value as T)

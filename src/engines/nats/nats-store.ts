@@ -1,3 +1,4 @@
+import { BurstTracker } from '../../core/admission/burst-tracker.ts'
 import { AlthingError, asAlthingError, type Outcome, withOutcome } from '../../core/contracts/errors.ts'
 import type { Log } from '../../core/contracts/log.ts'
 import {
@@ -83,6 +84,7 @@ export class NatsStore extends CommandStore implements Store {
   readonly #world: World
   readonly #timeoutMs: number
   readonly #streams = new Set<WatchStream>()
+  readonly #bursts: BurstTracker
   #closing: Promise<void> | undefined
 
   private constructor(world: World, log: SharedLog, options: LogStoreOptions) {
@@ -96,6 +98,7 @@ export class NatsStore extends CommandStore implements Store {
     if (openLog !== undefined) this.openLog = openLog
     this.#world = world
     this.#timeoutMs = timeoutMs
+    this.#bursts = new BurstTracker(world)
     this.copy = new StoreCopy({ ...options, world, log })
     this.copy.onFailed((error) => {
       for (const stream of this.#streams) stream.fail(error)
@@ -240,6 +243,7 @@ export class NatsStore extends CommandStore implements Store {
     let abandon: Abandon | undefined
     const bound = {
       timeoutMs: options.timeoutMs ?? this.#timeoutMs,
+      bursts: this.#bursts,
       outcome: () => {
         const outcome = abandon?.() ?? 'none'
         return isMutation ? outcome : undefined

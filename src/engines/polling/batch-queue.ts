@@ -1,3 +1,4 @@
+import { BurstTracker } from '../../core/admission/burst-tracker.ts'
 import { Batcher } from '../../core/base/batcher.ts'
 import { AlthingError, asAlthingError, type Outcome, withOutcome } from '../../core/contracts/errors.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
@@ -52,6 +53,7 @@ export class BatchQueue<Request, Reply, Call, Answer> {
   readonly #options: BatchQueueOptions
   readonly #sent = new Set<Batch<Request, Reply>>()
   readonly #waiting: Batcher<Waiting<Request, Reply>>
+  readonly #bursts: BurstTracker
   #number = 0
   #isClosed = false
   #lastError: AlthingError | undefined
@@ -64,6 +66,7 @@ export class BatchQueue<Request, Reply, Call, Answer> {
     this.#calls = calls
     this.#batches = batches
     this.#options = options
+    this.#bursts = new BurstTracker(calls.world)
     this.#waiting = new Batcher({
       lanes: options.sentMax,
       bytesMax: batchBytesMax,
@@ -83,6 +86,7 @@ export class BatchQueue<Request, Reply, Call, Answer> {
     let entry: Waiting<Request, Reply> | undefined
     const bound = {
       timeoutMs: options.timeoutMs ?? this.#calls.timeoutMs,
+      bursts: this.#bursts,
       outcome: () => this.#outcomeOf(entry),
       lastError: () => this.#lastError,
       abandoned: () => {
@@ -131,7 +135,8 @@ export class BatchQueue<Request, Reply, Call, Answer> {
         const mayBeDone = attempt.wasSent && error.outcome !== 'none'
         if (mayBeDone) batch.isAmbiguous = true
         if (!mayPass(error)) return this.#refuse(batch, error)
-        this.#lastError = error
+        // An attempt that its callers abandoned says nothing about the server.
+        if (isWanted(batch)) this.#lastError = error
       }
       batch.attempt = undefined
       await this.#pause(batch, this.#calls.retryMs(failures))

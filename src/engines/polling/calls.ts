@@ -1,3 +1,5 @@
+import { BurstTracker } from '../../core/admission/burst-tracker.ts'
+import { Slots } from '../../core/admission/slots.ts'
 import { backoffMs } from '../../core/base/backoff.ts'
 import { type AlthingError, asAlthingError } from '../../core/contracts/errors.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
@@ -56,12 +58,20 @@ export class Calls<Call, Answer> {
   readonly timeoutMs: number
   readonly #connection: ServerConnection<Call, Answer>
   readonly #pending = new Set<() => void>()
+  readonly #bursts: BurstTracker
+  /** Calls with their own timeout, such as renewals and probes, do not wait behind the others. */
+  readonly #slots: { readonly usual: Slots; readonly timed: Slots }
+  /** Since the last answer. It explains the timeout of a call that never got its turn. */
+  #lastError: AlthingError | undefined
   #isClosed = false
 
   constructor(world: World, connection: ServerConnection<Call, Answer>, timeoutMs: number) {
     this.world = world
     this.timeoutMs = timeoutMs
     this.#connection = connection
+    const { maxCalls = 1_024 } = connection
+    this.#slots = { usual: new Slots(maxCalls), timed: new Slots(maxCalls) }
+    this.#bursts = new BurstTracker(world)
   }
 
   /** Half of a call's time is the most for an attempt: so a call outlives one connection whose other end is silent. */
@@ -91,7 +101,10 @@ export class Calls<Call, Answer> {
       attempt?.abandon()
       wait?.cancel()
     }
-    const bound = { timeoutMs, outcome: () => undefined, lastError: () => last, abandoned: end }
+    const slots = options.timeoutMs === undefined ? this.#slots.usual : this.#slots.timed
+    let hasWaited = false
+    const lastError = () => last ?? (hasWaited ? this.#lastError : undefined)
+    const bound = { timeoutMs, bursts: this.#bursts, outcome: () => undefined, lastError, abandoned: end }
     let close: (() => void) | undefined
     const result = withDeadline<T>(this.world, options, bound, (settle) => {
       close = () => {
@@ -102,13 +115,21 @@ export class Calls<Call, Answer> {
       let failures = 0
       const next = async (): Promise<void> => {
         attempt = new Attempt(timeoutMs / 2)
+        const turn = slots.enter()
+        hasWaited = turn !== undefined
         try {
+          if (hasWaited) await turn
+          if (isOver) return
           settle.resolve(await work(attempt))
+          this.#lastError = undefined
         } catch (cause) {
           last = asAlthingError(cause)
           if (isOver) return
+          this.#lastError = mayPass(last) ? last : undefined
           if (mayPass(last)) wait = this.world.timers.after(this.retryMs(failures++), () => void next())
           else settle.reject(last)
+        } finally {
+          slots.leave()
         }
       }
       void next()

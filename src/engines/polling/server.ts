@@ -20,6 +20,8 @@ import type { Attempt } from './calls.ts'
  * script or statement), and `Answer` is the response type.
  */
 export interface ServerConnection<Call, Answer> {
+  /** Unbatched calls in flight. More wait in the client, so that they do not delay writes and watches. Default 1,024. */
+  readonly maxCalls?: number
   /** The store's name, for log messages. */
   readonly name: string
   /**

@@ -18,7 +18,7 @@ async function withUpkeep(
   let isDone = false
   simulation.process('app', async (world) => {
     const logger = { log: (...line: unknown[]) => void (line[0] === 'warn' && logged.push(line)) }
-    const upkeep = new Upkeep(new Calls({ ...world, logger }, undefined as never, 1_000), commands, {
+    const upkeep = new Upkeep(new Calls({ ...world, logger }, {} as never, 1_000), commands, {
       keepMs: 0,
       keepRevisions: 0,
     })

@@ -17,6 +17,8 @@ const pollMs = 1_000
 /** Of one reading. */
 const attemptMs = 2_500
 const watchesMax = 10_000
+/** Watches that catch up in one reading. */
+const groupSize = 256
 const untoldMax = 3
 /** How long a reading waits for the server to learn of new ranges. */
 const followMs = 100
@@ -34,7 +36,7 @@ export interface WatchFeedParts {
 }
 
 /**
- * The watches of one client. One reading of the history serves all that are current, with the ranges they want, at each message and at least once a second; one that is behind reads by itself until it is current. Nothing is told
+ * The watches of one client. One reading of the history serves all that are current, with the ranges they want, at each message and at least once a second; those that are behind read in groups until they are current. Nothing is told
  * that is not in the history, so whoever has read up to a revision has missed none before it; and what the server has lost since is told by a `resync`.
  */
 export class WatchFeed {
@@ -202,7 +204,8 @@ export class WatchFeed {
   async #round(): Promise<void> {
     if (this.#world.clock.monotonicMs() >= this.#followAtMs && !this.#isFollowing) await this.#follow()
     await this.#start()
-    for (const watch of [...this.#watches]) if (watch.state === 'behind') await this.#catchUp(watch)
+    const behind = [...this.#watches].filter(isBehind)
+    while (behind.length > 0) await this.#catchUp(behind.splice(0, groupSize))
     await this.#readOn()
     this.#reportProgress()
   }
@@ -241,25 +244,32 @@ export class WatchFeed {
     // What was published before is no concern of theirs; what comes after is read by the next reading from where the others are.
   }
 
-  async #catchUp(watch: PolledWatch): Promise<void> {
-    while (watch.state === 'behind' && !watch.stream.isEnded) {
-      if (watch.lostFrom !== undefined) {
-        await this.#resync(watch, watch.lostFrom)
+  async #catchUp(group: readonly PolledWatch[]): Promise<void> {
+    for (let watches = group.filter(isBehind); watches.length > 0; watches = watches.filter(isBehind)) {
+      const lost = watches.find(({ lostFrom }) => lostFrom !== undefined)
+      if (lost?.lostFrom !== undefined) {
+        await this.#resync(lost, lost.lostFrom)
         continue
       }
-      const page = await this.#readPage([watch.request], watch.nextRevision - 1, watch.wantsPrevious)
-      if (watch.lostFrom !== undefined) continue
-      const gone = watch.isNew ? page.compactRevision : page.purgedRevision
-      if (watch.nextRevision <= gone) {
+      const after = Math.min(...watches.map(({ nextRevision }) => nextRevision)) - 1
+      const previous = watches.some((watch) => watch.wantsPrevious)
+      const ranges = watches.map(({ request }) => request)
+      const page = await this.#readPage(ranges, after, previous)
+      if (watches.some(({ lostFrom }) => lostFrom !== undefined)) continue
+      const compacted = watches.filter(
+        (watch) => watch.nextRevision <= (watch.isNew ? page.compactRevision : page.purgedRevision),
+      )
+      for (const watch of compacted)
         await this.#resync(watch, watch.nextRevision, watch.isSlow ? 'slow' : 'compacted')
-        continue
+      if (compacted.length > 0) continue
+      for (const watch of watches) {
+        watch.isNew = false
+        watch.deliver(page.events, page.upTo, this.#world.clock.monotonicMs())
+        if (page.upTo < page.newest || watch.state !== 'behind') continue
+        watch.state = 'current'
+        watch.isSlow = false
+        if (this.#published === 0) this.#published = page.newest
       }
-      watch.isNew = false
-      watch.deliver(page.events, page.upTo, this.#world.clock.monotonicMs())
-      if (page.upTo < page.newest || watch.state !== 'behind') continue
-      watch.state = 'current'
-      watch.isSlow = false
-      if (this.#published === 0) this.#published = page.newest
     }
   }
 
@@ -372,6 +382,10 @@ export class WatchFeed {
   #failAll(error: AlthingError): void {
     for (const watch of [...this.#watches]) watch.stream.fail(error)
   }
+}
+
+function isBehind(watch: PolledWatch): boolean {
+  return watch.state === 'behind' && !watch.stream.isEnded
 }
 
 function tooMany(): AlthingError {

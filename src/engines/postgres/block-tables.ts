@@ -1,3 +1,4 @@
+import { Slots } from '../../core/admission/slots.ts'
 import { asAlthingError, refusal, withOutcome } from '../../core/contracts/errors.ts'
 import { closedError } from '../../cluster/store/command-store.ts'
 import { Calls } from '../polling/calls.ts'
@@ -29,6 +30,7 @@ interface Prepared {
 export class BlockTables {
   readonly access: PostgresAccess
   readonly calls: Calls<Statement, readonly Row[]>
+  readonly #slots: Slots
   readonly #schema: BlockSchema
 
   constructor(access: PostgresAccess, schema: BlockSchema) {
@@ -36,6 +38,7 @@ export class BlockTables {
     this.access = access
     this.calls = new Calls(access.world, access.connection, access.timeoutMs)
     this.#schema = schema
+    this.#slots = new Slots(access.connection.maxCalls)
   }
 
   /** Distinguishes these tables from another database's. `undefined` until they are known to exist. */
@@ -101,11 +104,16 @@ export class BlockTables {
       if (signal?.aborted === true) throw refusal('aborted', 'the call was abandoned by its caller')
       return statement
     }
+    const turn = this.#slots.enter()
     try {
+      // A caller that has left meanwhile must not wait for a connection.
+      if (turn !== undefined) await turn.then(compose)
       return await this.calls.run(compose, attempt)
     } catch (error) {
       const cause = this.access.closing.aborted ? closedError() : asAlthingError(error)
       throw withOutcome(cause, attempt.wasSent ? 'unknown' : 'none')
+    } finally {
+      this.#slots.leave()
     }
   }
 

@@ -45,9 +45,12 @@ interface Progress {
 /** Stands for the statement of `Timeline.adopt`. It matches no text in the server, and so is never cancelled. */
 const adoption: Statement = { text: 'the adoption of a timeline' }
 
+const defaultPoolSize = 10
+
 /** A store's PostgreSQL connections. */
 export class PostgresConnection implements ServerConnection<Statement, readonly Row[]> {
   readonly name: string
+  readonly maxCalls: number
   readonly timeline: Timeline
   readonly #options: PostgresConnectionOptions
   readonly #kept: KeptConnections
@@ -58,6 +61,8 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
 
   constructor(options: PostgresConnectionOptions) {
     this.name = options.place.name
+    // One statement waits for each connection, so that none is idle.
+    this.maxCalls = 2 * Math.max(defaultPoolSize, Number(options.pool.options?.max) || 0)
     this.timeline = new Timeline(options.world, options.place)
     this.#options = options
     this.#kept = new KeptConnections(options.world, options.pool)

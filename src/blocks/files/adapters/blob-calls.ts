@@ -1,3 +1,4 @@
+import { BurstTracker, type PendingCall } from '../../../core/admission/burst-tracker.ts'
 import { LinkedSignal } from '../../../core/base/any-signal.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { blobLimits } from '../../../core/contracts/blobs.ts'
@@ -21,19 +22,27 @@ export class BlobCall {
   readonly #timeoutMs: number
   readonly #linked: LinkedSignal
   readonly #closing: AbortSignal
+  readonly #pending: PendingCall | undefined
   #timer: Timer | undefined
   #isWaitingForCaller = false
   #isOver = false
+  #hasFailed = false
   #outcome: Outcome = 'none'
   #ofBody: { readonly error: unknown } | undefined
 
-  constructor(world: Pick<World, 'timers'>, options: CallOptions, closing: AbortSignal) {
+  constructor(
+    world: Pick<World, 'timers'>,
+    options: CallOptions,
+    closing: AbortSignal,
+    bursts?: BurstTracker,
+  ) {
     const { signal, timeoutMs = blobLimits.timeoutMsDefault } = options
     if (typeof timeoutMs !== 'number' || Number.isNaN(timeoutMs))
       throw invalidArgument('timeoutMs', timeoutMs, 'a number of milliseconds')
     this.#world = world
     this.#timeoutMs = timeoutMs
     this.#closing = closing
+    this.#pending = bursts?.begin(options)
     this.#linked = new LinkedSignal([closing, signal])
   }
 
@@ -50,7 +59,7 @@ export class BlobCall {
       this.#linked.abort(
         new TimeUp(`blob storage did not respond within ${Math.max(0, Math.round(this.#timeoutMs))} ms`),
       )
-    this.#timer = this.#world.timers.after(this.#timeoutMs, timeOut, true)
+    this.#timer = (this.#pending ?? this.#world.timers).after(this.#timeoutMs, timeOut, true)
   }
 
   /** The next step makes the change: from here on a failure has the outcome `unknown`. Throws when the call has ended. */
@@ -88,6 +97,7 @@ export class BlobCall {
 
   /** What the caller gets for a failure of the work. */
   failure(error: unknown, translate: Translate): unknown {
+    this.#hasFailed = true
     if (this.#ofBody !== undefined) return this.#ofBody.error
     const outcome = this.#outcome
     if (!this.signal.aborted) {
@@ -105,6 +115,8 @@ export class BlobCall {
   /** Lets go of timer and listeners. */
   end(): void {
     this.#isOver = true
+    if (!this.signal.aborted && !this.#hasFailed) this.#pending?.answered()
+    this.#pending?.end()
     this.#timer?.cancel()
     this.#linked.release()
   }
@@ -115,17 +127,19 @@ class TimeUp extends Error {}
 /** The calls of one client. The caller is answered as soon as its call ends; the work notices at its next step, and tidies up. */
 export class BlobCalls {
   readonly #world: Pick<World, 'timers'>
+  readonly #bursts: BurstTracker
   readonly #translate: Translate
   readonly #closing = sharedAbortController()
   readonly #underWay = new Set<Promise<unknown>>()
 
-  constructor(world: Pick<World, 'timers'>, translate: Translate) {
+  constructor(world: Pick<World, 'clock' | 'timers'>, translate: Translate) {
+    this.#bursts = new BurstTracker(world)
     this.#world = world
     this.#translate = translate
   }
 
   async run<T>(options: CallOptions, work: (call: BlobCall) => Promise<T>): Promise<T> {
-    const call = new BlobCall(this.#world, options, this.#closing.signal)
+    const call = new BlobCall(this.#world, options, this.#closing.signal, this.#bursts)
     try {
       call.step()
       return await untilAborted(this.#tracked(work(call)), call.signal)
@@ -141,7 +155,7 @@ export class BlobCalls {
     options: CallOptions,
     read: (call: BlobCall) => AsyncGenerator<Uint8Array>,
   ): AsyncGenerator<Uint8Array> {
-    const call = new BlobCall(this.#world, options, this.#closing.signal)
+    const call = new BlobCall(this.#world, options, this.#closing.signal, this.#bursts)
     const chunks = read(call)
     const giveUp = (): void => void this.#tracked(chunks.return(undefined))
     call.signal.addEventListener('abort', giveUp, { once: true })

@@ -56,7 +56,7 @@ export class ShardCommands {
         const command = commandWith({ session, sequence, acknowledged })
         const request = encodeShardRequest(command)
         const work = command.type === 'finish' ? 'finishing' : 'new'
-        const { signal, timeoutMs } = call.options
+        const { signal, timeoutMs } = call.queuedOptions
         const how = { signal, timeoutMs, kind: 'change', to: 'leader', check: refuseExpired, work } as const
         return txnReplyOf(await this.#link.ask(shard, request, how))
       } catch (error) {

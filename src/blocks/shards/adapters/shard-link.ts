@@ -1,3 +1,4 @@
+import { BurstTracker } from '../../../core/admission/burst-tracker.ts'
 import { type AlthingError, asAlthingError, withOutcome } from '../../../core/contracts/errors.ts'
 import type { CopyReport, ShardSettings } from '../../../core/contracts/shards.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
@@ -42,6 +43,7 @@ const newestWithinMs = 1_500
 export class ShardLink {
   readonly timeoutMs: number
   readonly #world: World
+  readonly bursts: BurstTracker
   readonly #pool: EndpointPool
   readonly #reserveShare: ReserveShare | undefined
   readonly #windows = new Map<number, CallWindow>()
@@ -56,6 +58,7 @@ export class ShardLink {
       for (const window of this.#windows.values()) window.close(closedError('none'))
     })
     this.timeoutMs = timeoutMs
+    this.bursts = new BurstTracker(world)
   }
 
   /** Whether the link has been closed. */
@@ -150,7 +153,8 @@ export class ShardLink {
 
   /** Returns the shard's own limiter of calls in flight, so that a slow shard does not delay others. */
   windowOf(shard: number): CallWindow {
-    if (!this.#windows.has(shard)) this.#windows.set(shard, new CallWindow(this.#world, this.#reserveShare))
+    if (!this.#windows.has(shard))
+      this.#windows.set(shard, new CallWindow(this.#world, this.#reserveShare, this.bursts))
     return this.#windows.get(shard) as CallWindow
   }
 
@@ -213,6 +217,7 @@ export class ShardLink {
       isFinishing,
       noticed,
       at,
+      bursts: this.bursts,
       decode,
       options,
       timeoutMs,

@@ -119,7 +119,7 @@ export class ShardTxns {
       const { finder, map } = this.#router
       const parts = divide(finder, txn)
       const window = needsLeader ? this.#router.link.windowOf((parts[0] as TxnPart).shard.id) : undefined
-      if (window?.tryEnter() === false) await window.wait(txn, call.endMs, call.options)
+      if (window?.tryEnter() === false) await window.wait(txn, call.endMs, call.queuedOptions)
       let replies: readonly TxnReply[]
       try {
         replies = await attempt(parts, isRetry)
@@ -164,7 +164,7 @@ export class ShardTxns {
       maxStalenessMs,
     } as const
     try {
-      return txnReplyOf(await this.#commands.ask(id, request, call.options, to))
+      return txnReplyOf(await this.#commands.ask(id, request, call.queuedOptions, to))
     } catch (error) {
       if (hindranceOf(error) !== 'behind' || to === 'leader') throw error
       return await this.#read(part, { ...need, to: 'leader' }, call)

@@ -207,7 +207,7 @@ export class ShardedStore implements Store {
         `left out: the store's replication is ${this.#router.settings.replication}`,
       )
     if (this.#router.link.isClosed) throw closedError(onlyReads ? undefined : 'none')
-    return new TimedCall(this.#world, options, this.#router.link.timeoutMs)
+    return new TimedCall(this.#world, options, this.#router.link.timeoutMs, this.#router.link.bursts)
   }
 
   /** The past does not change, so it is read first, for both branches. */
@@ -237,7 +237,7 @@ export class ShardedStore implements Store {
     await call.join(this.#router.catchUp(call.options))
     const ask = async (shard: number): Promise<unknown[]> => {
       try {
-        return [await this.#commands.ask(shard, request, call.options)]
+        return [await this.#commands.ask(shard, request, call.queuedOptions)]
       } catch (error) {
         if (isAlthingError(error, 'not-found')) return []
         if (hindranceOf(error) !== 'locked') throw error

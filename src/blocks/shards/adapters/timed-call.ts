@@ -1,3 +1,4 @@
+import type { BurstTracker } from '../../../core/admission/burst-tracker.ts'
 import { backoffMs } from '../../../core/base/backoff.ts'
 import { AlthingError, invalidArgument } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
@@ -12,15 +13,30 @@ export class TimedCall {
   readonly #world: World
   readonly #signal: AbortSignal | undefined
   readonly #timeoutMs: number
-  readonly endMs: number
+  readonly #bursts: BurstTracker | undefined
+  #endMs: number
   #pauses = 0
 
-  constructor(world: World, { signal, timeoutMs }: CallOptions, defaultMs: number) {
+  constructor(world: World, { signal, timeoutMs }: CallOptions, defaultMs: number, bursts?: BurstTracker) {
     if (Number.isNaN(timeoutMs)) throw invalidArgument('timeoutMs', timeoutMs, 'a number of milliseconds')
     this.#world = world
     this.#signal = signal
     this.#timeoutMs = timeoutMs ?? defaultMs
-    this.endMs = world.clock.monotonicMs() + this.#timeoutMs
+    this.#endMs = world.clock.monotonicMs() + this.#timeoutMs
+    this.#bursts = timeoutMs === undefined ? bursts : undefined
+  }
+
+  /** A default timeout moves with a burst, until the call first has to retry. */
+  get endMs(): number {
+    const movedMs = this.#pauses === 0 ? this.#bursts?.lastAnswerMs(Infinity) : undefined
+    return (this.#endMs = Math.max(this.#endMs, (movedMs ?? -Infinity) + this.#timeoutMs))
+  }
+
+  /** For a request that may wait behind a burst. */
+  get queuedOptions(): CallOptions {
+    const { options } = this
+    const mayWait = this.#bursts?.isBusy === true && options.timeoutMs > this.#timeoutMs / 2
+    return mayWait ? { signal: options.signal } : options
   }
 
   /** For its next request. */

@@ -1,3 +1,4 @@
+import { BurstTracker } from '../../../core/admission/burst-tracker.ts'
 import { type AlthingError, asAlthingError, withOutcome } from '../../../core/contracts/errors.ts'
 import type { Partition, TopicSettings } from '../../../core/contracts/log.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
@@ -13,6 +14,7 @@ import type { EndpointPool } from '../../../cluster/client/endpoint-pool.ts'
 export class ClusterTopics implements TopicLink {
   readonly #world: World
   readonly #pool: EndpointPool
+  readonly #bursts: BurstTracker
   readonly #timeoutMs: number
   /** Where each partition was last said to be led. */
   readonly #leaders = new Map<string, string>()
@@ -22,6 +24,7 @@ export class ClusterTopics implements TopicLink {
   constructor(world: World, pool: EndpointPool, timeoutMs: number) {
     this.#world = world
     this.#pool = pool
+    this.#bursts = new BurstTracker(world)
     this.#timeoutMs = timeoutMs
   }
 
@@ -86,6 +89,7 @@ export class ClusterTopics implements TopicLink {
         decode: (answer) => answer,
         options: call,
         timeoutMs: (call.timeoutMs ?? this.#timeoutMs) + (call.waitMs ?? 0),
+        bursts: this.#bursts,
         holdMs: call.waitMs,
         at: () => (group === undefined ? undefined : this.#leaders.get(group)),
         noticed,

@@ -1,3 +1,4 @@
+import { BurstTracker } from '../../../core/admission/burst-tracker.ts'
 import { eachWithAnySignal } from '../../../core/base/any-signal.ts'
 import { detached } from '../../../core/base/async-context.ts'
 import type { ByteString } from '../../../core/base/bytes.ts'
@@ -85,6 +86,7 @@ export class EventStore<Types extends EventTypes = EventTypes> {
   readonly #codec: EventCodec<Types>
   readonly #streams: Streams
   readonly #projectionParts: ProjectionParts<Types>
+  #commands: BurstTracker | undefined
 
   constructor(access: TopicAccess, name: string, options: EventStoreOptions<Types>) {
     assertKnownOptions(options, ['types', 'partitions', 'compression'])
@@ -175,14 +177,23 @@ export class EventStore<Types extends EventTypes = EventTypes> {
         return await retry(world, () => attempt(call, joined), rules)
       }
       let attempts = 0
-      return await withTurn(store, (turn) => {
-        const inTurn = async (leftMs: number): Promise<number> => {
-          if (++attempts > 1)
-            await untilAborted(settledWithin(world, turn(this.#prefix + stream), Math.max(0, leftMs)), signal)
-          return await attempt(call)
-        }
-        return retry(world, inTurn, rules)
-      })
+      this.#commands ??= new BurstTracker(world)
+      return await this.#commands.run(call, (pending) =>
+        withTurn(store, async (turn) => {
+          const inTurn = async (leftMs: number): Promise<number> => {
+            const reached = ++attempts > 1 && turn(this.#prefix + stream)
+            if (reached)
+              await untilAborted(settledWithin({ timers: pending }, reached, Math.max(0, leftMs)), signal)
+            return await attempt(call)
+          }
+          const repeat = (): Promise<number> => retry(world, inTurn, rules)
+          if (!pending.waitsInBurst) return await repeat()
+          // In a burst, the first attempt alone may use up the time for retries.
+          return await inTurn(0).catch((error: unknown) =>
+            mayRepeat(error) ? repeat() : Promise.reject(error),
+          )
+        }),
+      )
     })
   }
 

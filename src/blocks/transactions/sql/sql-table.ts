@@ -1,3 +1,4 @@
+import { EntryGate } from '../../../core/admission/entry-gate.ts'
 import { backoffMs } from '../../../core/base/backoff.ts'
 import { AlthingError, invalidArgument } from '../../../core/contracts/errors.ts'
 import { joinTransaction, sqlFailureOf, type SqlResult } from '../../../core/contracts/sql-transaction.ts'
@@ -17,6 +18,9 @@ export const neverMs = Number.MAX_SAFE_INTEGER
 
 /** Drivers wait forever by default, for a free connection and for an answer. */
 const backgroundTimeoutMs = 30_000
+/** Transactions that may wait in a pool. More would reach its timeout, and starve its other users. */
+const maxConnecting = 16
+const gates = new WeakMap<object, EntryGate>()
 const pruneMs = 60_000
 const prunedMax = 500
 const conflictsMax = 50
@@ -174,14 +178,20 @@ export class SqlTable<Connection> {
     settings: SqlTransactionSettings = {},
   ): Promise<Result> {
     await this.prune()
+    const pool = this.database.source ?? this.database
+    const gate = gates.get(pool) ?? new EntryGate(maxConnecting)
+    gates.set(pool, gate)
     for (let conflicts = 1; ; conflicts++) {
       let hasBegun = false
       try {
-        return await this.database.transaction(async (connection) => {
-          const row = await lock(connection)
-          hasBegun = true
-          return await work(connection, row)
-        }, settings)
+        return await gate.pass(this.world.clock, settings.signal, (served) =>
+          this.database.transaction(async (connection) => {
+            served()
+            const row = await lock(connection)
+            hasBegun = true
+            return await work(connection, row)
+          }, settings),
+        )
       } catch (error) {
         const mayRestart = conflicts < conflictsMax && (!hasBegun || settings.isolation !== undefined)
         if (!mayRestart || !conflictStates.includes(sqlFailureOf(error).state)) throw withIsolationHint(error)

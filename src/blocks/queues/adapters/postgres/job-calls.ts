@@ -162,6 +162,7 @@ function stepsJson(steps: readonly SentStep[], queues: readonly string[]): objec
 function untilAnswered(connection: PostgresConnection): ServerConnection<JobStatement, unknown> {
   return {
     name: connection.name,
+    maxCalls: connection.maxCalls,
     async run(compose, attempt) {
       let statement: JobStatement | undefined
       for (;;) {

@@ -1,3 +1,4 @@
+import { BurstTracker } from '../../../../core/admission/burst-tracker.ts'
 import { backoffMs } from '../../../../core/base/backoff.ts'
 import { AlthingError, type Outcome, withOutcome } from '../../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../../core/contracts/store.ts'
@@ -57,16 +58,22 @@ export class LogCalls {
   readonly timeoutMs: number
   readonly #translate: Translate
   readonly #pending = new Set<() => void>()
+  readonly #bursts: BurstTracker
   #isClosed = false
 
   constructor(world: World, timeoutMs: number, translate: Translate) {
     this.world = world
     this.timeoutMs = timeoutMs
+    this.#bursts = new BurstTracker(world)
     this.#translate = translate
   }
 
-  /** Repeats `attempt` until it succeeds, fails for good, or its time is over. */
-  async run<T>(kind: CallKind, options: CallOptions, attempt: (call: LogCall) => Promise<T>): Promise<T> {
+  /** Repeats `attempt` until it succeeds, fails for good, or its time is over. `waitMs` adds to that time. */
+  async run<T>(
+    kind: CallKind,
+    options: CallOptions & { readonly waitMs?: number },
+    attempt: (call: LogCall) => Promise<T>,
+  ): Promise<T> {
     const call = new LogCall(this.#translate)
     const outcome = (): Outcome | undefined => (kind === 'read' ? undefined : call.outcome)
     const closed = (): AlthingError =>
@@ -86,8 +93,14 @@ export class LogCalls {
         if (!mayRepeat || call.signal.aborted) throw withOutcome(last, call.outcome)
       }
     }
-    const timeoutMs = options.timeoutMs ?? this.timeoutMs
-    const bound = { timeoutMs, outcome, lastError: () => last, abandoned: () => call.abandon() }
+    const timeoutMs = (options.timeoutMs ?? this.timeoutMs) + (options.waitMs ?? 0)
+    const bound = {
+      timeoutMs,
+      bursts: this.#bursts,
+      outcome,
+      lastError: () => last,
+      abandoned: () => call.abandon(),
+    }
     let close = (): void => undefined
     try {
       return await withDeadline<T>(this.world, options, bound, (settle) => {

@@ -92,8 +92,7 @@ export class ServerLog implements Log {
     const { offset, bytesMax, waitMs } = checkRead(request)
     const { clock } = this.#calls.world
     const endMs = clock.monotonicMs() + waitMs
-    const timeoutMs = (options.timeoutMs ?? this.#calls.timeoutMs) + waitMs
-    return await this.#calls.run('read', { ...options, timeoutMs }, async (call) => {
+    return await this.#calls.run('read', { ...options, waitMs }, async (call) => {
       for (;;) {
         const leftMs = Math.max(0, Math.ceil(endMs - clock.monotonicMs()))
         const look = { offset, bytesMax, waitMs: Math.min(leftMs, this.#server.lookEveryMs ?? 1_000) }

@@ -1,0 +1,45 @@
+import type { Clock } from '../contracts/world.ts'
+import { Slots } from './slots.ts'
+
+/** After a quicker failure, each waiter can afford its own try. */
+const slowFailureMs = 100
+
+/** Holds a burst back from a wait whose clock we cannot restart, such as a pool's timeout or a new lease's TTL. */
+export class EntryGate {
+  readonly #slots: Slots
+  #served = 0
+  /** A wait during which nobody was served. It also fails those who have waited about as long. */
+  #failure: { readonly error: unknown; readonly arrivedByMs: number } | undefined
+
+  constructor(width: number) {
+    this.#slots = new Slots(width)
+  }
+
+  /** `work` calls `served` once its wait is over. A failure after `signal` has fired concerns nobody else. */
+  async pass<T>(
+    clock: Clock,
+    signal: AbortSignal | undefined,
+    work: (served: () => void) => Promise<T>,
+  ): Promise<T> {
+    const arrivedMs = clock.monotonicMs()
+    const turn = this.#slots.enter()
+    if (turn !== undefined) await turn
+    const [askedMs, served, failure] = [clock.monotonicMs(), this.#served, turn && this.#failure]
+    let isServed = false
+    try {
+      if (failure !== undefined && arrivedMs <= failure.arrivedByMs) throw failure.error
+      return await work(() => {
+        if (!isServed) this.#slots.leave()
+        isServed = true
+        this.#served++
+      })
+    } catch (error) {
+      const tookMs = clock.monotonicMs() - askedMs
+      if (this.#served === served && tookMs >= slowFailureMs && signal?.aborted !== true)
+        this.#failure = { error, arrivedByMs: askedMs + tookMs / 10 }
+      throw error
+    } finally {
+      if (!isServed) this.#slots.leave()
+    }
+  }
+}

@@ -1,0 +1,19 @@
+/** A first-come, first-served semaphore. Unlike an `AdmissionQueue` it sheds nothing: its callers bound their own waits. */
+export class Slots {
+  readonly #waiting: (() => void)[] = []
+  #free: number
+
+  constructor(count: number) {
+    this.#free = count
+  }
+
+  /** Returns a promise if the caller must wait. Either way, call `leave` afterwards. */
+  enter(): Promise<void> | undefined {
+    return this.#free-- > 0 ? undefined : new Promise((resolve) => this.#waiting.push(resolve))
+  }
+
+  leave(): void {
+    this.#free++
+    this.#waiting.shift()?.()
+  }
+}
