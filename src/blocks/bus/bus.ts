@@ -10,7 +10,7 @@ import { errorText } from '../../core/base/error-text.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
 import type { Broadcast, CallOptions } from '../../core/contracts/store.ts'
-import { abortedError, untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
+import { abortedError, settledWithin, untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
 import { randomId } from '../../core/block/names.ts'
@@ -35,7 +35,7 @@ import { Repliers } from './repliers.ts'
 import { Requests } from './requests.ts'
 import { StoredBroadcast } from './stored-broadcast.ts'
 import { SubjectTree, wordsOf } from './subject-tree.ts'
-import { Subscription } from './subscription.ts'
+import { Subscription, type SubscriptionHooks } from './subscription.ts'
 
 /** The guarantees that this block requires of the engine. */
 export const busRequirements: Requirements = { recipe: 'bus', needs: [] }
@@ -68,6 +68,8 @@ export interface RequestOptions extends Omit<PublishOptions, 'timeoutMs'> {
 
 const requestOptionNames = ['timeout', ...sendOptionNames]
 const listenMsMax = 10_000
+/** By then, repliers that stop at the same moment have left the list. */
+const keepBacklogMs = 1_000
 
 /**
  * Publish/subscribe and request/reply between processes that share a store. Messages reach current
@@ -106,7 +108,14 @@ export class BusService extends Service {
       address,
       send: (header, data, to, signal) => this.#broadcast.send(encodeRecord(header, data), { to, signal }),
     })
-    if (this.#stored !== undefined) this.held.set(this.#stored, () => this.#stored?.close())
+    if (this.#stored !== undefined)
+      this.held.set(this.#stored, async () => {
+        // Repliers send their backlog back through it.
+        await Promise.allSettled(
+          [...this.held.keys()].filter((each) => each instanceof Subscription).map((each) => each.close()),
+        )
+        await this.#stored?.close()
+      })
   }
 
   /**
@@ -211,10 +220,12 @@ export class BusService extends Service {
       const takeBack = await this.#within(options.signal, (signal) =>
         this.#repliers.announce(id, pattern, signal),
       )
-      return this.#subscription(pattern, inbox, async () => {
-        await takeBack()
-        stop()
-      })
+      const handBack = (): Promise<void> => this.#requests.handBack(inbox)
+      const shareBacklog = async (drained: Promise<void>): Promise<void> => {
+        await settledWithin(this.world, drained, keepBacklogMs)
+        if (inbox.hasBacklog && (await this.#repliers.isServed(pattern).catch(() => false))) await handBack()
+      }
+      return this.#subscription(pattern, inbox, () => takeBack().then(stop), { handBack, shareBacklog })
     } catch (error) {
       stop()
       throw error
@@ -294,11 +305,14 @@ export class BusService extends Service {
     })
   }
 
-  #subscription(pattern: string, inbox: Inbox, end: () => Promise<void>): Subscription {
-    const subscription = new Subscription(pattern, inbox, async () => {
-      this.held.delete(subscription)
-      await end()
-    })
+  #subscription(
+    pattern: string,
+    inbox: Inbox,
+    end: () => Promise<void>,
+    hooks?: SubscriptionHooks,
+  ): Subscription {
+    const release = (): void => void this.held.delete(subscription)
+    const subscription = new Subscription(pattern, inbox, end, { ...hooks, release })
     this.held.set(subscription, () => subscription.close())
     return subscription
   }

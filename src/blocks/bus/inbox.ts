@@ -96,10 +96,22 @@ export class Inbox {
     return this.#waiting.size === 0 ? subjects : [...subjects, `${this.#waiting.size} buffered`]
   }
 
+  get hasBacklog(): boolean {
+    return this.#waiting.size > 0
+  }
+
+  /** Removes the messages that have not started, and returns them. */
+  takeBacklog(): BusMessage[] {
+    const backlog = [...emptied(this.#waiting), ...emptied(this.#surplus)]
+    for (const each of backlog) this.#count(each, -1)
+    this.#settle()
+    return backlog.map(({ message }) => message)
+  }
+
   /** Hands over nothing more. */
   close(): void {
     this.#isClosed = true
-    for (const each of emptied(this.#waiting)) this.#count(each, -1)
+    this.takeBacklog()
     this.#idle.resolve()
   }
 

@@ -81,6 +81,12 @@ export class Repliers {
     return without(treeOf(kvs))
   }
 
+  async isServed(pattern: string): Promise<boolean> {
+    const { store, closing: signal } = this.#parts
+    const { kvs } = await readWholeRange(store, prefixRange(repliersPrefix), { signal })
+    return kvs.some((kv) => replierIn(kv)?.pattern === pattern)
+  }
+
   async #tell(id: string, pattern: string, told: Deferred<void>, signal: AbortSignal): Promise<void> {
     const { store, world, keeper, program, address } = this.#parts
     const record = { pattern, program, address, althing: version }

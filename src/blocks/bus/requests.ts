@@ -9,7 +9,7 @@ import {
 } from '../../core/contracts/errors.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import { resultJson } from '../../core/contracts/values.ts'
-import { untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
+import { settledWithin, untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 import { currentScope } from '../../core/block/call-scope.ts'
 import type { MessageHeader } from '../../core/messages/message.ts'
@@ -43,6 +43,8 @@ export interface Question {
 type AnswerFailure = Pick<BusHeader, 'error' | 'hasLeft'>
 
 const refusalLingerMs = 20
+/** A store that is down must not hold up a close. */
+const handBackMs = 1_000
 
 /** Questions to one of those who reply to a subject, and their answers. */
 export class Requests {
@@ -144,6 +146,12 @@ export class Requests {
       )
       await this.#answer(question, '', { error: sentError(error).toJSON() })
     }
+  }
+
+  /** Tells the askers of an inbox's unstarted requests to try another replier. */
+  async handBack(inbox: Inbox): Promise<void> {
+    const answers = inbox.takeBacklog().map((question) => this.#answer(question, '', { hasLeft: true }))
+    if (answers.length > 0) await settledWithin(this.#parts.world, Promise.all(answers), handBackMs)
   }
 
   /** Refusals travel with the next answer, which would otherwise wait behind their write. */

@@ -3,15 +3,27 @@ import type { CallOptions } from '../../core/contracts/store.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
 import type { Inbox } from './inbox.ts'
 
+export interface SubscriptionHooks {
+  /** It has no more messages to start. */
+  release?(): void
+  /** Returns a replier's unstarted requests to their askers. */
+  handBack?(): Promise<void>
+  /** The same during a shutdown, if `drained` is slow and another replier can take them. */
+  shareBacklog?(drained: Promise<void>): Promise<void>
+}
+
 /** An active subscription to the bus. */
 export class Subscription {
   /** The subject pattern of this subscription. */
   readonly pattern: string
   readonly #inbox: Inbox
   readonly #end: () => Promise<void>
+  readonly #hooks: SubscriptionHooks
+  #handedBack: Promise<void> | undefined
   #ended: Promise<void> | undefined
 
-  constructor(pattern: string, inbox: Inbox, end: () => Promise<void>) {
+  constructor(pattern: string, inbox: Inbox, end: () => Promise<void>, hooks: SubscriptionHooks = {}) {
+    this.#hooks = hooks
     this.pattern = pattern
     this.#inbox = inbox
     this.#end = end
@@ -31,23 +43,27 @@ export class Subscription {
   async drain({ signal }: Pick<CallOptions, 'signal'> = {}): Promise<void> {
     this.#ended ??= this.#end()
     await untilAborted(
-      this.#ended.then(() => this.#inbox.drain()),
+      this.#ended.then(() => this.#inbox.drain()).then(() => this.#hooks.release?.()),
       signal,
     )
   }
 
   /** Drains this object within the shutdown's grace period. `althing.drain()` calls this for you. */
   [drainWithin](budget: ShutdownBudget): Promise<void> {
-    return budget.wait(this.drain(), () => [
-      { block: 'bus', name: this.pattern, ids: this.#inbox.unfinished },
-    ])
+    const drained = this.drain()
+    return budget.wait(
+      Promise.all([drained, this.#ended?.then(() => this.#hooks.shareBacklog?.(drained))]),
+      () => [{ block: 'bus', name: this.pattern, ids: this.#inbox.unfinished }],
+    )
   }
 
-  /** Unsubscribes immediately, without handling buffered messages. Idempotent. */
+  /** Unsubscribes immediately, without handling buffered messages. Buffered requests go to another replier. Idempotent. */
   async close(): Promise<void> {
+    this.#handedBack ??= this.#hooks.handBack?.()
     this.#inbox.close()
     this.#ended ??= this.#end()
-    await this.#ended
+    await Promise.all([this.#ended, this.#handedBack])
+    this.#hooks.release?.()
   }
 
   /** Calls `close()` at the end of an `await using` block. */

@@ -1,4 +1,6 @@
 // What the block keeps in the store, as JSON. `compute-keys.ts` says where.
+import type { BackoffRange } from '../../core/base/backoff.ts'
+import type { RetryWish } from '../../core/retries/retry-errors.ts'
 import type { ProcessRecord } from '../../core/base/version.ts'
 import type { Resources } from './resources.ts'
 
@@ -24,6 +26,7 @@ export interface TaskSpec {
     readonly zones?: readonly string[]
   }
   readonly attempts: number
+  readonly backoff?: BackoffRange
   readonly timeoutMs?: number
   readonly keepMs: number
   readonly isPreemptible: boolean
@@ -48,11 +51,15 @@ export interface TaskRecord extends TaskSpec {
   readonly depth?: number
 }
 
+export const taskBackoff = { minMs: 250, maxMs: 30_000 }
+
 export interface Retry {
   readonly failures: number
   readonly last: TaskFailure
   readonly atMs: number
   readonly pauseMs: number
+  /** The failures that used up no attempt. */
+  readonly uncounted?: number
   /** The workers on which the task failed most recently. */
   readonly workers: readonly string[]
 }
@@ -77,6 +84,7 @@ export interface RunRecord {
   readonly stop?: string
   /** Written by the worker. The scheduler decides what follows. */
   readonly failure?: TaskFailure
+  readonly wish?: RetryWish
 }
 
 export interface EndRecord {

@@ -1,3 +1,4 @@
+import { type BackoffOption, backoffRange } from '../../core/retries/retry-policy.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import type { Duration } from '../../core/base/duration.ts'
@@ -6,7 +7,7 @@ import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { checkedName } from '../../core/block/names.ts'
-import type { Labels, TaskSpec } from './records.ts'
+import { type Labels, taskBackoff, type TaskSpec } from './records.ts'
 import { resourceNames, type ResourceOptions, type Resources, resourcesFrom } from './resources.ts'
 
 /**
@@ -34,6 +35,8 @@ export interface TaskOptions extends ResourceOptions {
   readonly near?: TaskSpec['near']
   /** The maximum number of attempts, including the first. Default: 3. */
   readonly attempts?: number
+  /** The delays between attempts. Default `{ first: '250ms', max: '30s' }`. */
+  readonly backoff?: BackoffOption
   /** The time limit for each attempt. Default: none. */
   readonly timeout?: Duration
   /** How long the task's result is kept. Default `'1h'`. */
@@ -46,7 +49,7 @@ export interface TaskOptions extends ResourceOptions {
 
 const defaultNeeds: Resources = { cpu: 1_000, memory: 256 * 1024 ** 2, disk: 0, network: 0 }
 const placing = ['priority', 'tenant', 'labels', 'near', 'preemptible', 'speculate']
-const running = ['memoryMax', 'attempts', 'timeout', 'keepFor', 'signal']
+const running = ['memoryMax', 'attempts', 'backoff', 'timeout', 'keepFor', 'signal']
 const labelsMax = 32
 /** Of the hosts, and of the zones, that a task may be near. */
 export const placesMax = 16
@@ -70,6 +73,7 @@ export function taskSpec(what: Runnable, given: TaskOptions, others = ['id']): T
     labels: checkedLabels(options.labels),
     near: checkedPlace(options.near),
     attempts: wholeNumber('attempts', attempts, 1, 1e6),
+    backoff: options.backoff === undefined ? undefined : backoffRange(options.backoff, taskBackoff),
     timeoutMs: timeout === undefined ? undefined : durationArgument('timeout', timeout, 1),
     keepMs: durationArgument('keepFor', keepFor, 1_000),
     isPreemptible: options.preemptible !== false,

@@ -1,3 +1,4 @@
+import { backoffRange } from '../../core/retries/retry-policy.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
@@ -22,6 +23,7 @@ export const cronDefaults = {
   historyMax: 50,
 } as const
 
+const runBackoff = { minMs: 1_000, maxMs: 60_000 }
 const everyMsMin = 1_000
 const everyMsMax = 365 * 86_400_000
 
@@ -38,13 +40,15 @@ export function cronDefinition(given: ScheduleOptions): CronDefinition {
     'schedule',
     'every',
     'timeout',
+    'attempts',
+    'backoff',
     'signal',
     'run',
     ...Object.keys(cronDefaults),
   ])
   keySegment('name', options.name)
   if (typeof options.run !== 'function') throw invalidArgument('run', options.run, 'a function')
-  const { timeout } = options
+  const { timeout, attempts, backoff } = options
   const definition: CronDefinition = {
     ...timesOf(options),
     timeZone: options.timeZone ?? cronDefaults.timeZone,
@@ -55,6 +59,10 @@ export function cronDefinition(given: ScheduleOptions): CronDefinition {
     runsMax: wholeNumber('runsMax', options.runsMax ?? cronDefaults.runsMax, 1, 100),
     delivery: oneOf('delivery', options.delivery ?? cronDefaults.delivery, ['at-most-once', 'at-least-once']),
     attemptsMax: wholeNumber('attemptsMax', options.attemptsMax ?? cronDefaults.attemptsMax, 1, 100),
+    ...(attempts !== undefined && { attemptsMax: wholeNumber('attempts', attempts, 1, 100) }),
+    ...((attempts !== undefined || backoff !== undefined) && {
+      backoff: backoffRange(backoff ?? {}, runBackoff),
+    }),
     ...(timeout === undefined ? {} : { timeoutMs: durationArgument('timeout', timeout) }),
     ttlMs: leaseTtlMs('ttl', options.ttl ?? cronDefaults.ttl),
     historyMax: wholeNumber('historyMax', options.historyMax ?? cronDefaults.historyMax, 1, 1_000),

@@ -12,6 +12,8 @@ export const tag = 'coordination'
 const kind = z.enum(['scheduled', 'missed', 'manual'])
 
 const pending = {
+  notBeforeMs: z.number().optional().describe('when the backoff of a retry ends'),
+  uncounted: whole.optional(),
   id: z.string().describe('id of the run: its scheduled time, or `manual-…` if it was started by hand'),
   kind,
   scheduledMs: z.number(),
@@ -41,6 +43,7 @@ const cronSchedule = z
       runsMax: whole,
       delivery: z.enum(['at-most-once', 'at-least-once']),
       attemptsMax: whole,
+      backoff: z.object({ minMs: z.number(), maxMs: z.number() }).optional(),
       timeoutMs: z.number().optional(),
       ttlMs: z.number(),
       historyMax: whole,

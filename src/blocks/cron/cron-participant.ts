@@ -251,7 +251,8 @@ export class CronParticipant {
   #untilNextMs(state: CronState | undefined, nowMs: number): number {
     if (state === undefined || state.paused !== undefined) return sleepMsMax
     const next = this.#timesOf(state.definition).next(state.decidedUntilMs)
-    return Math.min(sleepMsMax, Math.max(1, next - nowMs))
+    const retries = state.waiting.map(({ notBeforeMs = nowMs }) => notBeforeMs).filter((atMs) => atMs > nowMs)
+    return Math.min(sleepMsMax, Math.max(1, Math.min(next, ...retries) - nowMs))
   }
 
   async #carryOut({ change, starting }: Plan, modRevision: number): Promise<void> {

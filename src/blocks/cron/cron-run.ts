@@ -1,3 +1,4 @@
+import { wishOf } from '../../core/retries/retry-errors.ts'
 import { anySignal } from '../../core/base/any-signal.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
@@ -102,7 +103,7 @@ async function settle({ world, name, run }: PerformOptions, handle: CronRun): Pr
           outcome: 'failed',
         },
       )
-    return { outcome: 'failed', error: shortText(error) }
+    return { outcome: 'failed', error: shortText(error), wish: wishOf(error) }
   }
 }
 

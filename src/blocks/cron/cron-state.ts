@@ -1,3 +1,5 @@
+import type { RetryWish } from '../../core/retries/retry-errors.ts'
+import { decideRetry } from '../../core/retries/retry-policy.ts'
 import type { CronTimes } from './cron-times.ts'
 import type {
   CronActive,
@@ -26,7 +28,9 @@ export interface CronState {
 }
 
 /** The end of a run, as its instance tells it. */
-export type CronEnd = Pick<CronRecord, 'outcome' | 'durationMs' | 'result' | 'error' | 'token'>
+export type CronEnd = Pick<CronRecord, 'outcome' | 'durationMs' | 'result' | 'error' | 'token'> & {
+  readonly wish?: RetryWish
+}
 
 /**
  * A change of a schedule's state in the making: pure; what comes out is written in one transaction, which is refused when another was faster.
@@ -74,19 +78,24 @@ export class CronChange {
   /** Takes the first that waits, if it may run now. In a pause only manual runs start. */
   start(by: string, nowMs: number): CronActive | undefined {
     const { definition, waiting, running, paused } = this.#state
-    const first = waiting.find(({ kind }) => paused === undefined || kind === 'manual')
+    const first = waiting.find(
+      ({ kind, notBeforeMs = nowMs }) =>
+        (paused === undefined || kind === 'manual') &&
+        (notBeforeMs <= nowMs || definition.overlap !== 'allow'),
+    )
     const runningMax = definition.overlap === 'allow' ? definition.runsMax : 1
     if (first === undefined || running.length >= runningMax) return undefined
+    if ((first.notBeforeMs ?? nowMs) > nowMs) return undefined
     const active: CronActive = { ...first, by, startedMs: nowMs }
     this.#set({ waiting: waiting.filter((each) => each !== first), running: [...running, active] })
     return active
   }
 
   /** Returns false when the run is not under way any more. */
-  finish(run: CronActive, end: CronEnd): boolean {
+  finish(run: CronActive, { wish = {}, ...end }: CronEnd): boolean {
     if (!this.#remove(run)) return false
     this.records.push(recordOf(run, end))
-    if (end.outcome === 'interrupted') this.#repeat(run)
+    if (end.outcome !== 'succeeded') this.#repeat(run, end, wish)
     return true
   }
 
@@ -153,10 +162,20 @@ export class CronChange {
     return true
   }
 
-  #repeat({ id, kind, scheduledMs, missed, attempt }: CronActive): void {
+  #repeat(run: CronActive, { outcome, durationMs = 0 }: CronEnd, wish: RetryWish): void {
+    const { id, kind, scheduledMs, missed, attempt, startedMs, uncounted = 0 } = run
     const { definition, waiting } = this.#state
-    if (definition.delivery !== 'at-least-once' || attempt >= definition.attemptsMax) return
-    this.#set({ waiting: [{ id, kind, scheduledMs, missed, attempt: attempt + 1 }, ...waiting] })
+    const isLost = outcome === 'interrupted'
+    const backoff = isLost ? { minMs: 0, maxMs: 0 } : definition.backoff
+    if (backoff === undefined || (isLost && definition.delivery !== 'at-least-once')) return
+    const policy = { attempts: definition.attemptsMax, backoff }
+    const { attempts, delayMs } = decideRetry(policy, attempt - 1 - uncounted, isLost ? {} : wish)
+    if (delayMs === undefined) return
+    const retry = {
+      ...(delayMs > 0 && { notBeforeMs: startedMs + durationMs + delayMs }),
+      ...(attempts < attempt && { uncounted: attempt - attempts }),
+    }
+    this.#set({ waiting: [{ id, kind, scheduledMs, missed, attempt: attempt + 1, ...retry }, ...waiting] })
   }
 
   #enqueue(pending: CronPending): void {

@@ -1,3 +1,5 @@
+import type { BackoffRange } from '../../core/base/backoff.ts'
+import type { BackoffOption } from '../../core/retries/retry-policy.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import type { KeyRight } from '../../core/block/right.ts'
 
@@ -19,7 +21,7 @@ export type MissedPolicy = 'skip' | 'run-once' | 'run-all'
 export type OverlapPolicy = 'skip' | 'queue' | 'allow'
 
 /**
- * How to handle a run whose instance crashes, loses its lease or closes. A run that throws is never retried.
+ * How to handle a run whose instance crashes, loses its lease or closes. For a run that throws, see `attempts`.
  * - `'at-most-once'` records it as interrupted.
  * - `'at-least-once'` runs it again on any instance, up to `maxAttempts` attempts in total.
  */
@@ -57,6 +59,13 @@ export interface ScheduleOptions {
   readonly runsMax?: number
   /** Whether an interrupted run is repeated. Default `'at-most-once'`. */
   readonly delivery?: CronDelivery
+  /**
+   * Retries a run that throws or times out, up to this many attempts, from 1 to 100. It replaces
+   * `maxAttempts`. Default: such a run is not retried, unless you set `backoff`.
+   */
+  readonly attempts?: number
+  /** The delays between those attempts. Default `{ first: '1s', max: '1m' }`. */
+  readonly backoff?: BackoffOption
   /** The maximum number of attempts with `'at-least-once'`, from 1 to 100. Default 3. */
   readonly maxAttempts?: number
   /** Older name of `maxAttempts`. */
@@ -142,6 +151,8 @@ export interface CronDefinition {
   readonly runsMax: number
   readonly delivery: CronDelivery
   readonly attemptsMax: number
+  /** Present if runs that throw are retried. */
+  readonly backoff?: BackoffRange
   readonly timeoutMs?: number
   readonly ttlMs: number
   readonly historyMax: number
@@ -177,6 +188,10 @@ export interface CronPending {
   readonly scheduledMs: number
   readonly attempt: number
   readonly missed: number
+  /** When the backoff of a retry ends, in Unix milliseconds. */
+  readonly notBeforeMs?: number
+  /** Earlier attempts that did not count, because of `retryAfter`. */
+  readonly uncounted?: number
 }
 
 export interface CronActive extends CronPending {

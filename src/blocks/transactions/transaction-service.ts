@@ -325,7 +325,7 @@ export class TransactionService extends Service {
     }
     const owners = new OutboxOwners(store, world, name)
     const startRelay: Outbox<Connection>['relay'] = (given = {}) => {
-      assertKnownOptions(given, ['to', 'attempts', 'every'])
+      assertKnownOptions(given, ['to', 'attempts', 'backoff', 'every'])
       const relay = new Relay(table, owners, given.to ?? toQueues, given)
       return this.#inBackground((signal) =>
         holdRole(role, signal, (hold) => withAnySignal([signal, hold.lost], (ended) => relay.run(ended))),

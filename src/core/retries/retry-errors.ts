@@ -20,7 +20,7 @@ const wishes = new WeakMap<object, RetryWish>()
 
 /**
  * Creates an error that prevents retries. Throw it to send a job straight to the dead-letter queue, or to
- * fail a saga step.
+ * fail a step, tell, task, cron run or outbox message for good.
  *
  * @example
  * ```ts

@@ -1,5 +1,5 @@
 import type { ServerResponse } from 'node:http'
-import type { Readable } from 'node:stream'
+import { PassThrough, pipeline, type Readable } from 'node:stream'
 
 /**
  * Calls `onBroken` when a streamed response will never be complete. Frameworks drop a file or stream whose
@@ -40,17 +40,38 @@ export function watchForBrokenStream(response: ServerResponse, reply: object, on
 
 /**
  * Newer versions of Node.js refuse a `pipeline` into a closed response, without an event or a call. They only read
- * `closed`. A handler may read it too and still finish, so the stack must tell them apart.
+ * `closed`. A handler may read it too and still finish, so the call site must tell them apart.
  */
 function onRefusedPipeline(response: ServerResponse, listener: () => void): void {
   if (!response.closed) return
+  const sites = (pipelineSites ??= probePipeline())
+  onClosedRead(response, (site) => sites.has(site) && listener())
+}
+
+let pipelineSites: ReadonlySet<string> | undefined
+
+/** Where this runtime's `pipeline` reads `closed` as it refuses. Empty if it does not refuse. */
+function probePipeline(): ReadonlySet<string> {
+  const [source, target, sites] = [new PassThrough(), new PassThrough(), new Set<string>()]
+  onClosedRead(target, (site) => sites.add(site))
+  try {
+    pipeline(source.end(), target, () => {})
+    return new Set()
+  } catch {
+    return sites
+  }
+}
+
+function onClosedRead(stream: object, listener: (site: string) => void): void {
   const get = (): boolean => {
-    const trace = { stack: '' }
+    const [trace, limit] = [{ stack: '' }, Error.stackTraceLimit]
+    Reflect.set(Error, 'stackTraceLimit', 1)
     Error.captureStackTrace(trace, get)
-    if (/^.*\n.*node:internal\/streams\/pipeline:/.test(trace.stack)) listener()
+    Reflect.set(Error, 'stackTraceLimit', limit)
+    listener(trace.stack)
     return true
   }
-  Object.defineProperty(response, 'closed', { get, set() {}, configurable: true })
+  Object.defineProperty(stream, 'closed', { get, set() {}, configurable: true })
 }
 
 function beforeCall(target: object, name: string, listener: (first: unknown) => void): void {

@@ -104,6 +104,14 @@ test('a handler that sees that its client has left can still finish', async () =
   expect(await repeated(serve, 'before')).toBe('paid')
 })
 
+test('a refused pipeline is noticed in a program that turns stack traces off', async () => {
+  const limit = Error.stackTraceLimit
+  onTestFinished(() => void (Error.stackTraceLimit = limit))
+  Error.stackTraceLimit = 0
+  const serve = onExpress((all, response) => pipeline(Readable.from(all), response).catch(() => {}))
+  expect(['paid', 410]).toContain(await repeated(serve, 'before'))
+})
+
 test('a file for a client that has left does not free the key', async () => {
   const file = fileURLToPath(import.meta.url)
   const serve = onExpress((_, response) => response.download(file, () => response.status(500).end()))

@@ -1,9 +1,9 @@
 // What follows from failed, lost and needless attempts. Pure: it looks at the pool and returns writes, so a new scheduler needs no memory of the last.
-import { doubledMs } from '../../../core/base/backoff.ts'
+import { decideRetry } from '../../../core/retries/retry-policy.ts'
 import { deleteKey, putJson, writtenAt } from '../../../core/block/key-operations.ts'
 import type { QueueWrite } from '../../../core/block/shared-writes.ts'
 import { ending, keys, membersOf, removal } from '../compute-keys.ts'
-import type { Retry, RunRecord, TaskFailure } from '../records.ts'
+import { type Retry, type RunRecord, taskBackoff, type TaskFailure } from '../records.ts'
 import { isActive, type Pool, type Run, type Task } from './pool.ts'
 
 export interface Now {
@@ -11,7 +11,6 @@ export interface Now {
   readonly monotonicMs: number
 }
 
-const pauses = { minMs: 250, maxMs: 30_000 }
 /** After a run of this length, a failure is no part of a crash loop. */
 const stableMs = 60_000
 const workersRemembered = 3
@@ -62,15 +61,30 @@ function afterFailure(pool: Pool, run: Run, failure: TaskFailure, now: Now): Que
 
 function retryOrEnd(pool: Pool, task: Task, run: Run, failure: TaskFailure, now: Now): QueueWrite[] {
   const { id, order: _order, revision: _revision, sinceMs: _sinceMs, shape: _shape, ...record } = task
-  const { failures = 0, workers = [], pauseMs = 0 } = task.retry ?? {}
+  const { failures = 0, workers = [], pauseMs = 0, uncounted = 0 } = task.retry ?? {}
   const atMs = now.wallMs
-  if (task.service !== undefined || failures + 1 < task.attempts) {
-    const isLoop = failure.reason !== 'worker-lost' && now.monotonicMs - run.sinceMs < stableMs
+  const { minMs, maxMs } = task.backoff ?? taskBackoff
+  // A `backoff` of the user's also applies to a task that fails late.
+  const isLoop =
+    failure.reason !== 'worker-lost' &&
+    (task.backoff !== undefined || now.monotonicMs - run.sinceMs < stableMs)
+  const isService = task.service !== undefined
+  const { attempts, delayMs } = decideRetry(
+    {
+      attempts: isService ? Infinity : task.attempts,
+      backoff: { minMs: isLoop ? Math.max(minMs, 2 * pauseMs) : 0, maxMs },
+    },
+    failures - uncounted,
+    isService ? {} : (run.wish ?? {}),
+    { doublings: 0 },
+  )
+  if (delayMs !== undefined) {
     const retry: Retry = {
       failures: failures + 1,
       last: failure,
       atMs,
-      pauseMs: isLoop ? Math.max(pauses.minMs, doubledMs({ ...pauses, minMs: pauseMs }, 1)) : 0,
+      pauseMs: delayMs,
+      uncounted: failures + 1 - attempts || undefined,
       workers: [...workers, run.worker].slice(-workersRemembered),
     }
     return [{ ...removing(task), then: [putJson(keys.tasks + id, { ...record, retry })] }]

@@ -143,7 +143,7 @@ export class Attempt {
 
   /** False: the run may still be there, and must be given back. */
   async #report(task: TaskRecord, outcome: TaskOutcome, isSame: Compare): Promise<boolean> {
-    if ('failure' in outcome) return await this.#fail(outcome.failure)
+    if ('failure' in outcome) return await this.#fail(outcome.failure, outcome.wish)
     if (this.#isService)
       return await this.#fail({
         reason: 'failed',
@@ -179,10 +179,11 @@ export class Attempt {
   }
 
   /** The scheduler removes a failed run. A run that it has stopped meanwhile keeps that mark, so the failure does not count. */
-  async #fail(failure: TaskFailure): Promise<boolean> {
+  async #fail(failure: TaskFailure, wish?: RunRecord['wish']): Promise<boolean> {
     const { store, world, gone } = this.#parts
     const { key, token } = this.fence
-    if (await this.#write([writtenAt(key, token)], [putJson(key, { ...this.#run, failure })])) return true
+    if (await this.#write([writtenAt(key, token)], [putJson(key, { ...this.#run, failure, wish })]))
+      return true
     // The first try may have got through, though its reply was lost.
     const [now] = await insist(world, gone, () => readKeys(store, [key], { signal: gone }))
     return now === undefined || recordIn<RunRecord>(now).failure !== undefined

@@ -1,4 +1,5 @@
 // What a worker needs of the machine that it runs on. The real one is in `src/blocks/compute/adapters`; `world-machine.ts` serves in the simulator.
+import type { RetryWish } from '../../../core/retries/retry-errors.ts'
 import type { Compatibility } from '../../../core/contracts/world.ts'
 import type { Operation, Compare } from '../../../core/contracts/store.ts'
 import type { Disk, Network } from '../../../core/contracts/world.ts'
@@ -77,7 +78,7 @@ export type TaskOutcome =
       readonly writes: readonly Operation[]
       readonly compare?: readonly Compare[]
     }
-  | { readonly failure: TaskFailure }
+  | { readonly failure: TaskFailure; readonly wish?: RetryWish }
 
 /** The location of the intermediate data that one attempt wrote. */
 export interface ShelfFile {

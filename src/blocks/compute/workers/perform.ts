@@ -1,3 +1,4 @@
+import { wishOf } from '../../../core/retries/retry-errors.ts'
 import { RunningTask } from '../running-task.ts'
 import { stackOf } from '../../../core/base/error-text.ts'
 import type { Operation, Compare } from '../../../core/contracts/store.ts'
@@ -46,7 +47,9 @@ export function namesIn(exports: object): string[] {
 }
 
 export function failed(error: unknown, place: Pick<Performer, 'isSimulated'> = {}): TaskOutcome {
+  const wish = wishOf(error)
   return {
+    ...(Object.keys(wish).length > 0 && { wish }),
     failure: { reason: 'failed', message: failureText(error).slice(0, 2_000), stack: stackOf(error, place) },
   }
 }

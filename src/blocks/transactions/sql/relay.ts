@@ -1,4 +1,3 @@
-import { backoffMs } from '../../../core/base/backoff.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { grouped } from '../../../core/base/grouped.ts'
@@ -11,7 +10,13 @@ import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
-import { wishOf } from '../../queues/job-errors.ts'
+import { wishOf } from '../../../core/retries/retry-errors.ts'
+import {
+  type BackoffOption,
+  backoffRange,
+  decideRetry,
+  type RetryPolicy,
+} from '../../../core/retries/retry-policy.ts'
 import { failureText } from '../../../core/base/failure-text.ts'
 import { withinTime } from '../within-time.ts'
 import { isBrokerOutage } from './broker-outage.ts'
@@ -44,6 +49,8 @@ export interface RelayOptions {
    * such as connection errors and timeouts, do not count. Default 5.
    */
   readonly attempts?: number
+  /** The delays between those attempts. Default `{ first: '1s', max: '1m' }`. */
+  readonly backoff?: BackoffOption
   /** The polling interval while the table is empty. Default `'100ms'`. */
   readonly every?: Duration
 }
@@ -67,7 +74,7 @@ export class Relay<Connection> {
   readonly #table: SqlTable<Connection>
   readonly #owners: OutboxOwners
   readonly #sink: OutboxSink
-  readonly #attempts: number
+  readonly #retry: RetryPolicy
   readonly #everyMs: number
   /** Consecutive batches of which nothing could be sent. */
   #failedBatches = 0
@@ -77,13 +84,16 @@ export class Relay<Connection> {
     table: SqlTable<Connection>,
     owners: OutboxOwners,
     sink: OutboxSink,
-    { attempts = 5, every = '100ms' }: RelayOptions,
+    { attempts = 5, backoff = {}, every = '100ms' }: RelayOptions,
   ) {
     if (typeof sink?.send !== 'function') throw invalidArgument('to', sink, 'an object with a function send')
     this.#table = table.withTimeout()
     this.#owners = owners
     this.#sink = sink
-    this.#attempts = wholeNumber('attempts', attempts, 1, 1e6)
+    this.#retry = {
+      attempts: wholeNumber('attempts', attempts, 1, 1e6),
+      backoff: backoffRange(backoff, pauses),
+    }
     this.#everyMs = durationArgument('every', every, 1)
   }
 
@@ -137,12 +147,13 @@ export class Relay<Connection> {
     const isOutage = keeps(table.world, 'outbox-outage')
       ? isAlthingError(error) && error.retryable
       : isBrokerOutage(error)
-    const pauseMs = isOutage
-      ? backoffMs(random, outagePauses, this.#failedBatches)
-      : backoffMs(random, pauses, row.failures)
-    const { reason, delayMs = pauseMs, isUncounted } = wishOf(error)
-    const failures = row.failures + Number(isUncounted !== true && !isOutage)
-    const isParked = failures >= this.#attempts || reason === 'rejected'
+    const { attempts: failures, delayMs } = decideRetry(
+      isOutage ? { ...this.#retry, backoff: outagePauses } : this.#retry,
+      row.failures,
+      { ...wishOf(error), ...(isOutage && { isUncounted: true }) },
+      { jitter: random, doublings: isOutage ? this.#failedBatches : row.failures },
+    )
+    const isParked = delayMs === undefined
     const text = failureText(error).slice(0, 1_000).replaceAll('\0', '')
     const subject = { table: table.name, seq: Number(row.seq) }
     if (isParked)
