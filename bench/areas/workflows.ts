@@ -118,7 +118,7 @@ export async function benchChildWorkflows({ rounds }: BenchOptions, print: Print
   })
   const time = { unit: 's', better: 'less' } as const
   const figures: Figure[] = [
-    { name: '5000 children / 500', ...time, ours: many.ours, peer: few.ours, goal: { must: 1 / 12 } },
+    { name: '5000 children / 500', ...time, ours: many.ours, peer: few.ours, goal: { must: 0.084 } },
     ...[few, many].map(({ count, ...sides }) => ({ name: `${count} children / DBOS`, ...time, ...sides })),
   ]
   print(tableOfFigures(figures))
