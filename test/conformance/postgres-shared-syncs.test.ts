@@ -1,35 +1,24 @@
 import * as current from 'althing'
 import { migratePostgres } from 'althing/engines'
-import pg from 'pg'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { all } from '../../src/blocks/topics/changed-log.test-support.ts'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import type { RangeRequest, Store } from '../../src/core/contracts/store.ts'
-import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
+import { postgresUnavailable } from '../engines/servers/postgres-server.ts'
 import { importOf03 } from './last-release.test-support.ts'
+import {
+  connect,
+  dataOf,
+  numberOf,
+  paid,
+  server,
+  session,
+  types,
+  useServer,
+} from './shared-postgres.test-support.ts'
 
-let server: PostgresServer
-const types = { paid: {} }
-const paid = (data: number) => [{ type: 'paid' as const, data }]
-const dataOf = async (items: AsyncIterable<{ data: unknown }>) => (await all(items)).map(({ data }) => data)
-const numberOf = async (sql: string) => Number(Object.values((await server.query(sql))[0] ?? {})[0])
 const waitingCommits = () =>
   numberOf(
     `select count(*) from pg_stat_activity where wait_event = 'SyncRep' and query !~ 'sweep|compact|purge'`,
   )
-
-async function connect(schema: string, release = current): Promise<current.Althing> {
-  const althing = await release.open(`${server.url}?schema=${schema}`, { timeout: '2m' })
-  onTestFinished(() => althing.close())
-  return althing
-}
-
-async function session(sql: string): Promise<pg.Client> {
-  const client = new pg.Client(server.url)
-  await client.connect()
-  onTestFinished(() => client.end())
-  await client.query(sql)
-  return client
-}
 
 /** Commits wait for a standby that does not exist, until the returned function is called. */
 async function stallCommits(): Promise<() => Promise<void>> {
@@ -61,11 +50,7 @@ function readEveryWay(store: Store): Promise<unknown[]> {
 }
 
 describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL', () => {
-  beforeAll(async () => {
-    server = await PostgresServer.start({ shared_preload_libraries: 'pg_stat_statements' })
-    await server.query('create extension pg_stat_statements')
-  })
-  afterAll(() => server?.stop())
+  useServer()
 
   test('writers wait for the flush together, and nobody sees their changes before it', async ({ skip }) => {
     const client = () => connect('together')
@@ -231,47 +216,6 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
     expect(await numberOf('select published.flushed_revision()')).toBeGreaterThan(0)
     await use(await connect('born_published'))
     expect(await numberOf('select born_published.flushed_revision()')).toBeGreaterThan(0)
-  })
-
-  test('migratePostgres can wait for a dump, and fails if that lasts too long', async ({ skip }) => {
-    const { world } = await connect('dumped', await importOf03({ skip }))
-    const options = { url: server.url, schema: 'dumped' }
-    const dump = await session('begin; lock dumped.meta in access share mode')
-    await migratePostgres(world, options)
-    await expect(migratePostgres(world, options, 0)).rejects.toMatchObject({ code: 'timeout' })
-    const logger = Object.create(world.logger, { log: { value: () => void dump.query('rollback') } })
-    await migratePostgres({ ...world, logger }, options, '10m')
-    expect(await numberOf('select dumped.flushed_revision()')).toBeGreaterThanOrEqual(0)
-  })
-
-  test('queues and topics stay apart when sequences start again, as after logical replication', async () => {
-    const { queues, topics } = await connect('moved')
-    const transaction = await session('select')
-    const fill = async (name: string) => {
-      const [queue, topic] = [queues.open(name), topics.topic(name, { partitions: 1 })]
-      await Promise.all([queue.add(`${name} 1`), topic.publish(`${name} 1`)])
-      await transaction.query('begin')
-      for (const data of [`${name} 2`, `${name} 3`]) {
-        await queue.add(data, { transaction })
-        await topic.publish(data, { transaction })
-        await transaction.query(
-          `select setval(oid, 1, false) from pg_class where relkind = 'S' and relnamespace = 'moved'::regnamespace`,
-        )
-      }
-      await transaction.query('commit')
-    }
-    await fill('old')
-    await fill('new')
-    for (const name of ['new', 'old']) {
-      const expected = [1, 2, 3].map((number) => `${name} ${number}`)
-      const ran: unknown[] = []
-      queues.open(name).process(({ data }) => void ran.push(data))
-      await expect.poll(() => ran).toEqual(expected)
-      await expect
-        .poll(() => dataOf(topics.topic(name).read({ from: 'start', until: 'end' })))
-        .toEqual(expected)
-      await topics.topic(name).remove()
-    }
   })
 
   test('no query is compiled while an older transaction keeps the new indexes unusable', async ({ skip }) => {

@@ -11,6 +11,7 @@ import type { EngineAdapters } from '../engine-adapters.ts'
 import { Calls } from '../polling/calls.ts'
 import { PollingStore, type RenewingStore } from '../polling/polling-store.ts'
 import { untilReady } from '../until-ready.ts'
+import { checkAlteredSchema } from './altered-schema.ts'
 import { outliveBrokenConnections, noConnection } from './kept-connections.ts'
 import { type PostgresClient, type PostgresPool, type Row, types } from './library.ts'
 import { adoptEarlierSchema, migrate } from './migrate.ts'
@@ -170,6 +171,7 @@ async function prepareSchema(
   client: PostgresClient,
   { place, mayMigrate, migration }: CheckedOptions,
 ): Promise<SchemaFeatures> {
+  await checkAlteredSchema(client, place, mayMigrate)
   await migrate(client, place, storeSchema, mayMigrate, migration)
   if (await adoptEarlierSchema(client, place, mayMigrate))
     warnOfEarlierRelease(world, 'this schema was created by Althing 0.2 or earlier')

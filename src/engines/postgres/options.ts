@@ -97,7 +97,8 @@ function sourceOf(
     // A statement that nobody waits for any more ends in the server too.
     statement_timeout: Math.round(timeoutMs * 2),
     // Only a warning tells that a commit has not reached the standby.
-    options: '-c default_transaction_isolation=read\\ committed -c client_min_messages=warning',
+    options:
+      '-c default_transaction_isolation=read\\ committed -c client_min_messages=warning -c array_nulls=on -c quote_all_identifiers=off',
   }
   return {
     config: {

@@ -1,4 +1,5 @@
 import type { MigrationSeries } from '../../../../engines/postgres/migrations.ts'
+import { commitTriggers } from '../../../../engines/postgres/sql/commit-triggers.ts'
 import { hasFunction, patchOnce } from '../../../../engines/postgres/sql/edit-function.ts'
 import { sequenceCatchUp } from '../../../../engines/postgres/sql/sequence-catch-up.ts'
 import { hasSharedSyncs } from '../../../../engines/postgres/sql/shared-syncs.ts'
@@ -41,7 +42,13 @@ export const jobSchema: MigrationSeries = {
   patch: (schema) =>
     `${notedDeliveries(schema)};${loneJobs()}${fleetPatches(schema)}` +
     sequenceCatchUp(schema, 'job_queues', 'number', 'needs-index') +
-    sequenceCatchUp(schema, 'job_staged', 'seq', 'busy'),
+    sequenceCatchUp(schema, 'job_staged', 'seq', 'busy') +
+    commitTriggers(schema, hasFunction(schema, 'announce_staged'), {
+      table: 'job_staged',
+      event: 'insert',
+      runs: 'check_staged_end',
+      when: 'new.delivery is not null',
+    }),
 }
 
 /** Running calls lock the tables in different orders, so each table is altered in a transaction of its own. Released functions work after each step. */

@@ -1,4 +1,7 @@
 import type { BlockSchema } from '../../../../engines/postgres/block-tables.ts'
+import { commitTriggers } from '../../../../engines/postgres/sql/commit-triggers.ts'
+import { hasFunction } from '../../../../engines/postgres/sql/edit-function.ts'
+import { isLate } from '../../../../engines/postgres/sql/flush-marks.ts'
 import { sequenceCatchUp } from '../../../../engines/postgres/sql/sequence-catch-up.ts'
 import { appending } from './sql/appending.ts'
 import { deleting } from './sql/deleting.ts'
@@ -25,6 +28,13 @@ export const logSchema: BlockSchema = {
   patch: (schema) =>
     lateAppends(schema) +
     sequenceCatchUp(schema, 'log_partitions', 'id', 'indexed') +
-    sequenceCatchUp(schema, 'log_staged', 'seq', 'busy'),
+    sequenceCatchUp(schema, 'log_staged', 'seq', 'busy') +
+    commitTriggers(
+      schema,
+      hasFunction(schema, 'log_late_append'),
+      { table: 'log_staged_events', event: 'insert', runs: 'log_commit_events' },
+      { table: 'store_head', event: 'update', runs: 'mark_at_commit', when: `not ${isLate}` },
+      { table: 'log_partitions', event: 'update', runs: 'log_mark_change', when: `not ${isLate}` },
+    ),
   patchMark: 'log_late_append',
 }

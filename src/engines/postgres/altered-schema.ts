@@ -1,0 +1,44 @@
+import { refusal } from '../../core/contracts/errors.ts'
+import { type PostgresClient, types } from './library.ts'
+import type { Place } from './place.ts'
+
+/** Our views and `security definer` functions whose owner may not use the tables, each with the statement that repairs it. */
+const orphans = ({ name, schema }: Place): string => `
+  select format('alter %s owner to %s', object, k.relowner::regrole) from pg_class k, lateral (
+    select 'view ${schema}.' || relname, relowner from pg_class
+    where relnamespace = k.relnamespace and relname in ('meta', 'leases') and relkind = 'v'
+    union all select 'function ' || oid::regprocedure, proowner from pg_proc
+    where pronamespace = k.relnamespace and prosecdef and replace(proconfig[1], '"', '') = 'search_path=${name}, pg_temp'
+      and proname ~ '^(flush_seen|mark_at_commit|watch_spans|log_mark_change|log_commit_events|check_staged_end|catch_up_(job|log)_.*)$'
+  ) ours(object, owner)
+  where k.relnamespace = to_regnamespace('${schema}') and k.relname = 'keys' and not has_table_privilege(owner, k.oid, 'select')`
+
+/**
+ * Looks for two changes by an administrator that PostgreSQL does not carry through. After a rename, the functions still name
+ * the old schema, which may now be another store. After the tables change owner, views and functions keep the old one.
+ */
+export async function checkAlteredSchema(
+  client: PostgresClient,
+  place: Place,
+  mayMigrate: boolean,
+): Promise<void> {
+  const { name, schema } = place
+  const text = `select substring(prosrc from '"([a-z0-9_]+)"[.]epoch') as "firstName", array_to_string(array(${orphans(place)}), '; ') as repair
+from pg_proc where proname = 'keep_alive' and pronamespace = to_regnamespace('${schema}')`
+  const { firstName, repair } = (await client.query({ text, types })).rows[0] ?? {}
+  if (typeof firstName === 'string' && firstName !== name)
+    throw refusal(
+      'conflict',
+      `the schema ${name} was created as ${firstName}, and its functions still use that name. Rename it back; \`althing migrate\` copies a store to another schema`,
+      { field: 'schema', schema: name },
+    )
+  if (typeof repair !== 'string' || repair === '') return
+  const denied = refusal(
+    'permission-denied',
+    `the tables of the schema ${name} have a new owner, but its views and functions do not. As an administrator, run \`migratePostgres\`, or: ${repair}`,
+  )
+  if (!mayMigrate) throw denied
+  await client.query({ text: repair, types }).catch((error: Error & { readonly code?: string }) => {
+    throw error.code === '42501' ? denied : error
+  })
+}
