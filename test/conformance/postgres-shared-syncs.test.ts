@@ -1,6 +1,7 @@
 import * as current from 'althing'
 import { migratePostgres } from 'althing/engines'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { all } from '../../src/blocks/topics/changed-log.test-support.ts'
 import type { RangeRequest, Store } from '../../src/core/contracts/store.ts'
 import { postgresUnavailable } from '../engines/servers/postgres-server.ts'
 import { importOf03 } from './last-release.test-support.ts'
