@@ -130,7 +130,7 @@ test('children that end together wake their parent once', () =>
 test('a new signal is read without the unread ones, and none is missed', () =>
   simulate(async (app) => {
     const read: string[] = []
-    const cart = counting(app, read).saga('cart', (saga) => times(3, () => saga.waitFor('pay')))
+    const cart = counting(app, read).saga('cart', (saga) => times(4, () => saga.waitFor('pay')))
     await cart.start(null, { id: '1' })
     await sleep(app.world, 1_000)
     await times(60, (i) => cart.signal('1', 'add', i))
@@ -140,7 +140,10 @@ test('a new signal is read without the unread ones, and none is missed', () =>
     await sleep(app.world, 1_000)
     expect(countUnder(read, keys.mail)).toBeLessThan(3)
     await times(2, () => cart.signal('1', 'pay', 2))
-    await eventually(app.world, async () => expect((await cart.history('1')).result).toEqual([1, 2, 2]))
+    await sleep(app.world, 1_000)
+    expect(countUnder(read, keys.mail)).toBeLessThan(9)
+    await cart.signal('1', 'pay', 3)
+    await eventually(app.world, async () => expect((await cart.history('1')).result).toEqual([1, 2, 2, 3]))
   }))
 
 test('an operator retries more failing steps than one transaction holds', () =>

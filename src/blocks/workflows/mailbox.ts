@@ -1,7 +1,7 @@
 import { prefixRange } from '../../core/base/bytes.ts'
 import { deleteKey, isPresent, putJson, recordIn, writtenAt } from '../../core/block/key-operations.ts'
 import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
-import type { Compare, KeyValue, Operation } from '../../core/contracts/store.ts'
+import type { Compare, KeyValue, Operation, RangeRequest } from '../../core/contracts/store.ts'
 import type { Journal } from './journal.ts'
 import { isLarge, joinParts, partsOf } from './values.ts'
 import type { SagaParts } from './saga-parts.ts'
@@ -29,6 +29,8 @@ export const updatePrefix = '\u0001'
 
 /** Leaves room in the transaction of the next commit. */
 const takenMax = 32
+/** A further request costs about as much as reading this many mails again. */
+const mailsPerRequest = 32
 
 export const mailKey = (path: string, id: string): string => `${keys.mail}${path}/${id}`
 
@@ -149,12 +151,26 @@ export class Mailbox {
     this.#readRevision = this.#seenRevision = revision
   }
 
-  /** A single write since the last read names its mail, unless it brought several. */
+  /** Each write of the mailbox names its mail, unless it brought several. Undefined if it is better to read all mail. */
+  async #newIds(mailbox: KeyValue): Promise<Set<string> | undefined> {
+    if (mailbox.version - this.#readVersion > Math.ceil(this.size / mailsPerRequest)) return undefined
+    const ids = new Set<string>()
+    let write: KeyValue | undefined = mailbox
+    while (write !== undefined && write.version > this.#readVersion && recordIn(write) !== 0) {
+      ids.add(recordIn<string>(write))
+      if (write.version === this.#readVersion + 1) return ids
+      const before: RangeRequest = { key: write.key, revision: write.modRevision - 1 }
+      // The history may be compacted.
+      write = (await this.#parts.store.range(before).catch(() => undefined))?.kvs[0]
+    }
+    return undefined
+  }
+
   async #readMails(mailbox: KeyValue): Promise<void> {
     const range = mailRange(this.#path)
-    const newest = this.size > 0 && mailbox.version === this.#readVersion + 1 && recordIn<string | 0>(mailbox)
-    const { kvs } = await readWholeRange(this.#parts.store, newest ? prefixRange(range.key + newest) : range)
-    for (const kv of byCreation(kvs)) {
+    const ids = (await this.#newIds(mailbox)) ?? ['']
+    const reads = [...ids].map((id) => readWholeRange(this.#parts.store, prefixRange(range.key + id)))
+    for (const kv of byCreation((await Promise.all(reads)).flatMap(({ kvs }) => kvs))) {
       const id = kv.key.slice(range.key.length)
       if (this.#takenIds.has(id) || this.#mails.has(id)) continue
       this.#mails.set(id, await this.#unpack(recordIn(kv)))
