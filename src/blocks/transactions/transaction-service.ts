@@ -434,7 +434,7 @@ export class TransactionService extends Service {
   }
 
   #drive(place: SagaPlace, body: SagaDefinition['body'], options: SagaOptions, isChecked = false): void {
-    assertKnownOptions(options, ['concurrency', 'parkAfter'])
+    assertKnownOptions(options, ['concurrency', 'parkAfter', 'abortOnCancel'])
     this.#driver.drive(place, { body, isChecked }, options)
     this.#keepSwept(sagaRecords)
     this.#keepSwept(indexUpkeep)

@@ -187,7 +187,7 @@ export class Activity {
   #contextOf(attempt: Attempt): RunningStep {
     const [execution, step, work] = [this.#execution, this.#step, this.#work]
     const { record, journal, lifecycle } = execution
-    const hearsOfCancel = work === step && !isCommit(record) && !sagaKeeps(record, 'step-stop')
+    const hearsOfCancel = work === step && execution.definition.abortOnCancel === true
     const watch = (): void => this.#watchForCancel()
     return {
       key: stepKeyOf(record, step, work !== step),

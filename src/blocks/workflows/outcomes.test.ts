@@ -17,11 +17,14 @@ test.each([
     const stopped: string[] = []
     const services = [0, 1, 2].map(() => new TransactionService(app))
     for (const service of services) {
-      const agent = service.saga('agent', (saga) =>
-        saga.step('think', ({ signal }) => aborted(signal).then(() => stopped.push(saga.id)), {
-          compensate: (_, { signal }) =>
-            sleep(app.world, 600).then(() => signal.aborted && stopped.push('undo')),
-        }),
+      const agent = service.saga(
+        'agent',
+        (saga) =>
+          saga.step('think', ({ signal }) => aborted(signal).then(() => stopped.push(saga.id)), {
+            compensate: (_, { signal }) =>
+              sleep(app.world, 600).then(() => signal.aborted && stopped.push('undo')),
+          }),
+        { abortOnCancel: action === 'cancel' },
       )
       service.saga('parent', (saga) => saga.child('ask', agent, null, { id: saga.id }))
       await sleep(app.world, 300)
@@ -36,6 +39,26 @@ test.each([
     }
   }),
 )
+
+test('by default, a cancellation lets a silent step finish, and compensates its result', () =>
+  simulate(async (app) => {
+    const refunded: unknown[] = []
+    const flow = new TransactionService(app).saga('order', async (saga) => {
+      await saga.step(
+        'charge',
+        ({ signal }) => sleep(app.world, 5_000).then(() => (signal.aborted ? 'aborted' : 'paid')),
+        {
+          compensate: (result) => refunded.push(result),
+        },
+      )
+      await saga.sleep('ship', '1h')
+    })
+    await flow.start(null, { id: '1' })
+    await sleep(app.world, 1_000)
+    await flow.cancel('1')
+    await sleep(app.world, 10_000)
+    expect(refunded).toEqual(['paid'])
+  }))
 
 type Plan = { readonly first: string; readonly next: string; readonly wait: string; readonly leaves?: string }
 

@@ -34,6 +34,8 @@ export interface SagaOptions {
    * (paused for an operator). Default 25, which takes about seven minutes.
    */
   readonly parkAfter?: number
+  /** Whether `cancel` fires the `signal` of running steps within a second. Default false: at their next heartbeat. */
+  readonly abortOnCancel?: boolean
 }
 
 export interface SagaPlace {
@@ -79,7 +81,7 @@ export class SagaDriver {
   drive(
     { name, step }: SagaPlace,
     { body, isChecked }: Omit<SagaDefinition, 'parkAfter'>,
-    { concurrency = 100, parkAfter = 25 }: SagaOptions,
+    { concurrency = 100, parkAfter = 25, abortOnCancel = false }: SagaOptions,
   ): void {
     const queue = queueOf(name, step)
     const ownPaths = `${keySegment('name', name)}/`
@@ -89,9 +91,12 @@ export class SagaDriver {
         'conflict',
         `the workflow "${name}" is already defined in this process; define it once at startup, and omit the function to get another handle`,
       )
+    if (typeof abortOnCancel !== 'boolean')
+      throw invalidArgument('abortOnCancel', abortOnCancel, 'true or false')
     const definition = {
       body,
       isChecked,
+      abortOnCancel,
       parkAfter: wholeNumber('parkAfter', parkAfter, 1, Number.MAX_SAFE_INTEGER),
     }
     const handle = async (job: SagaJob): Promise<void> => {

@@ -16,6 +16,7 @@ export interface SagaDefinition {
   body(saga: SagaContext, input: unknown): unknown
   /** Failures of a compensation, or of a step past the point of no return, before an operator is asked. */
   readonly parkAfter: number
+  readonly abortOnCancel?: boolean
   /** The function is the user's, and must reach every step of its history. */
   readonly isChecked: boolean
 }

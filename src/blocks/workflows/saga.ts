@@ -27,7 +27,7 @@ export interface RunningStep extends StepContext {
    * missing.
    */
   readonly progress: unknown
-  /** Reports that the step is alive, with optional JSON progress. */
+  /** Reports that the step is alive, with optional JSON progress. After a cancellation, `signal` then fires. */
   heartbeat(this: void, progress?: unknown): void
 }
 
