@@ -130,10 +130,11 @@ test('children that end together wake their parent once', () =>
 test('a new signal is read without the unread ones, and none is missed', () =>
   simulate(async (app) => {
     const read: string[] = []
-    const cart = counting(app, read).saga('cart', (saga) => times(4, () => saga.waitFor('pay')))
+    const cart = counting(app, read).saga('cart', (saga) => times(6, () => saga.waitFor('pay')))
     await cart.start(null, { id: '1' })
     await sleep(app.world, 1_000)
-    await times(60, (i) => cart.signal('1', 'add', i))
+    const other = new TransactionService(app).saga('cart')
+    await times(60, (i) => other.signal('1', 'add', i))
     await sleep(app.world, 2_000)
     read.length = 0
     await cart.signal('1', 'pay', 1)
@@ -142,8 +143,13 @@ test('a new signal is read without the unread ones, and none is missed', () =>
     await times(2, () => cart.signal('1', 'pay', 2))
     await sleep(app.world, 1_000)
     expect(countUnder(read, keys.mail)).toBeLessThan(9)
-    await cart.signal('1', 'pay', 3)
-    await eventually(app.world, async () => expect((await cart.history('1')).result).toEqual([1, 2, 2, 3]))
+    await Promise.all([cart, other].map((sender) => sender.signal('1', 'pay', 3)))
+    await sleep(app.world, 1_000)
+    expect(countUnder(read, keys.mail)).toBeLessThan(15)
+    await cart.signal('1', 'pay', 4)
+    await eventually(app.world, async () =>
+      expect((await cart.history('1')).result).toEqual([1, 2, 2, 3, 3, 4]),
+    )
   }))
 
 test('an operator retries more failing steps than one transaction holds', () =>

@@ -151,13 +151,15 @@ export class Mailbox {
     this.#readRevision = this.#seenRevision = revision
   }
 
-  /** Each write of the mailbox names its mail, unless it brought several. Undefined if it is better to read all mail. */
+  /** Each write of the mailbox names its mails, but those of 0.3 hold only 0. Undefined if it is better to read all mail. */
   async #newIds(mailbox: KeyValue): Promise<Set<string> | undefined> {
-    if (mailbox.version - this.#readVersion > Math.ceil(this.size / mailsPerRequest)) return undefined
+    const max = Math.ceil(this.size / mailsPerRequest)
+    if (mailbox.version - this.#readVersion > max) return undefined
     const ids = new Set<string>()
     let write: KeyValue | undefined = mailbox
-    while (write !== undefined && write.version > this.#readVersion && recordIn(write) !== 0) {
-      ids.add(recordIn<string>(write))
+    while (write !== undefined && write.version > this.#readVersion) {
+      for (const id of [recordIn<unknown>(write)].flat())
+        if (typeof id !== 'string' || ids.add(id).size > max) return undefined
       if (write.version === this.#readVersion + 1) return ids
       const before: RangeRequest = { key: write.key, revision: write.modRevision - 1 }
       // The history may be compacted.

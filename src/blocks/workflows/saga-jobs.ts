@@ -1,5 +1,6 @@
 import { detached } from '../../core/base/async-context.ts'
 import { Batcher } from '../../core/base/batcher.ts'
+import { textFromBytes } from '../../core/base/bytes.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { putJson } from '../../core/block/key-operations.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
@@ -284,6 +285,15 @@ function ringsMailbox({ op, key }: Operation): boolean {
   return op === 'put' && key.startsWith(keys.mailboxes)
 }
 
+/** One write of a mailbox that names the mails of both. */
+function joinRings(first: Operation | undefined, second: Operation): Operation {
+  if (first?.op !== 'put' || second.op !== 'put') return second
+  return putJson(
+    second.key,
+    [first, second].flatMap(({ value }) => JSON.parse(textFromBytes(value)) as unknown),
+  )
+}
+
 /** Where the group is refused, each of it tries alone. */
 async function send(link: QueueLink, group: readonly Due[]): Promise<void> {
   try {
@@ -303,7 +313,7 @@ async function commit(
 ): Promise<boolean> {
   const writes = new Map<string, Operation>()
   for (const each of group.flatMap((due) => due.then))
-    writes.set(each.key, writes.has(each.key) && ringsMailbox(each) ? putJson(each.key, 0) : each)
+    writes.set(each.key, ringsMailbox(each) ? joinRings(writes.get(each.key), each) : each)
   const jobs = group.map(({ addition }) => addition.job)
   const step = {
     commands: [{ queue: link.queue, type: 'add', jobs } as const],
