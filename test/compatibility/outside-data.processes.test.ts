@@ -5,14 +5,20 @@ import { testTimeoutMs } from '../levels/level.ts'
 import { removeScratchFolders } from '../processes/support/scratch-folder.ts'
 import { expectContents, expectGoesOn, expectWorkResumes } from './opened-data.test-support.ts'
 import { recordedSetUps, setUps, withServers } from './outside-servers.ts'
-import { newestInCi, readStored, releasesWithWork } from './stored-data.ts'
+import { newestInCi, readStored, releasesWithWork, unreleased, unreleasedEngines } from './stored-data.ts'
 
 afterAll(removeScratchFolders)
 
-// Concurrent, because the S3 server idles for 15 seconds before it takes a write.
-describe.concurrent.each(releasesWithWork)('the data of %s', (release) => {
+function setUpsOf(recording: string) {
+  const index = releasesWithWork.indexOf(recording)
+  if (index === -1) return Object.entries(recordedSetUps).filter(([name]) => unreleasedEngines.includes(name))
   // PostgreSQL has had its own topics and files since the third of them, 0.3.0.
-  test.for(Object.entries(releasesWithWork.indexOf(release) < 2 ? setUps : recordedSetUps))(
+  return Object.entries(index < 2 ? setUps : recordedSetUps)
+}
+
+// Concurrent, because the S3 server idles for 15 seconds before it takes a write.
+describe.concurrent.each([...releasesWithWork, ...unreleased()])('the data of %s', (release) => {
+  test.for(setUpsOf(release))(
     'opens whole on %s, and its work resumes',
     // The five cases share one thread.
     { ...newestInCi(release), timeout: 2 * testTimeoutMs },

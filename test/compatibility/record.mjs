@@ -1,6 +1,7 @@
 // `node test/compatibility/record.mjs [FOLDER]`: stores what this release writes, offers and answers, or the one whose built
 // checkout is in FOLDER. Run it at each release. The recording is named for the commit, and needs all test servers.
-// A second run adds only the samples that are missing.
+// A second run adds only the samples that are missing. `FOLDER --unreleased` stores only the data of PostgreSQL and Redis,
+// for formats that are new since the last release.
 import { spawnSync } from 'node:child_process'
 import { resolve } from 'node:path'
 import { build } from '../../scripts/prepare.mjs'
@@ -10,7 +11,7 @@ await build()
 const release = resolve(process.argv[2] ?? inTree())
 const script = inTree('dist', 'test', 'compatibility', 'record.js')
 const machine = inTree('test', 'compatibility', 'neutral-machine.mjs')
-const { status } = spawnSync(process.execPath, [script, release], {
+const { status } = spawnSync(process.execPath, [script, release, ...process.argv.slice(3)], {
   cwd: inTree(),
   stdio: 'inherit',
   env: { ...process.env, NODE_OPTIONS: `--import ${machine}`, TZ: 'UTC' },

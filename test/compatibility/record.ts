@@ -25,11 +25,12 @@ import { recordShards } from './record-shards.ts'
 import { recordStreams } from './record-streams.ts'
 import { recordTopics } from './record-topics.ts'
 import { importPathsOf, loadRelease } from './release.ts'
-import { packFolder, store, storedFile, storeJson, unpackFolder } from './stored-data.ts'
+import { packFolder, store, storedFile, storeJson, unpackFolder, unreleasedEngines } from './stored-data.ts'
 import { type Scenarios, scenarios } from './in-flight/scenarios.ts'
 
 const release = await loadRelease(process.argv[2] ?? '.')
-const place = `releases/${release.name}`
+const isUnreleased = process.argv[3] === '--unreleased'
+const place = `${isUnreleased ? 'unreleased' : 'releases'}/${release.name}`
 
 const { open, Althing: AlthingOfRelease } = release.main
 const { openLocalStore, openNatsStore } = release.engines
@@ -175,19 +176,27 @@ const folders: Record<string, (directory: string) => Promise<Althing>> = {
   'embedded-disk': (directory) => openWithSnapshots(directory, 4_096),
 }
 
-await unlessStored(`peers/${release.name}`, () => recordPeers(release))
-await unlessStored(`peer-tls/${release.name}.json`, () => recordPeerTls(release))
-for (const kind of ['flushed', 'cut-short'] as const)
-  await unlessStored(`keys/${release.name}/${kind}.json`, () => recordKeys(release, kind))
-await unlessStored(`${place}/command-answers.json`, recordInterfaces)
-await unlessStored(`topics/${release.name}.json.gz`, () => recordTopics(release))
-await unlessStored(`streams/${release.name}.json.gz`, () => recordStreams(release))
-await unlessStored(`shards/${release.name}`, () => recordShards(release))
-await unlessStored(`files/${release.name}`, () => recordFiles(release))
-for (const [name, openFirst] of Object.entries(folders))
-  await unlessStored(`${place}/${name}.contents.json`, () => recordEmbedded(name, openFirst))
-await unlessStored(`${place}/node.answers.json`, recordNode)
-for (const [name, setUp] of Object.entries(recordedSetUps))
-  await unlessStored(`${place}/${name}.store.json.gz`, () => recordOutsideEngine(name, setUp))
+async function recordRelease(): Promise<void> {
+  await unlessStored(`peers/${release.name}`, () => recordPeers(release))
+  await unlessStored(`peer-tls/${release.name}.json`, () => recordPeerTls(release))
+  for (const kind of ['flushed', 'cut-short'] as const)
+    await unlessStored(`keys/${release.name}/${kind}.json`, () => recordKeys(release, kind))
+  await unlessStored(`${place}/command-answers.json`, recordInterfaces)
+  await unlessStored(`topics/${release.name}.json.gz`, () => recordTopics(release))
+  await unlessStored(`streams/${release.name}.json.gz`, () => recordStreams(release))
+  await unlessStored(`shards/${release.name}`, () => recordShards(release))
+  await unlessStored(`files/${release.name}`, () => recordFiles(release))
+  for (const [name, openFirst] of Object.entries(folders))
+    await unlessStored(`${place}/${name}.contents.json`, () => recordEmbedded(name, openFirst))
+  await unlessStored(`${place}/node.answers.json`, recordNode)
+  for (const [name, setUp] of Object.entries(recordedSetUps))
+    await unlessStored(`${place}/${name}.store.json.gz`, () => recordOutsideEngine(name, setUp))
+}
+
+if (isUnreleased) {
+  for (const [name, setUp] of Object.entries(recordedSetUps))
+    if (unreleasedEngines.includes(name))
+      await unlessStored(`${place}/${name}.store.json.gz`, () => recordOutsideEngine(name, setUp))
+} else await recordRelease()
 await killAllChildren()
 process.exit(0)

@@ -22,6 +22,11 @@ const testdata = join(packageFolder, 'test', 'compatibility', 'testdata')
 /** The folder of each recorded release, such as `releases/d5745e6`. */
 export const releases: readonly string[] = releaseHistory.map(({ commit }) => `releases/${commit}`)
 
+/** Recordings of formats that are newer than the last release. They cover only {@link unreleasedEngines}. */
+export const unreleased = (): string[] =>
+  readdirSync(join(testdata, 'unreleased')).map((commit) => `unreleased/${commit}`)
+export const unreleasedEngines = ['postgres-alone', 'redis']
+
 /** Options for a slow test of a recording: CI runs it for the newest release, and the long tests for all. */
 export const newestInCi = (recording: string): { tags: string[] } => ({
   tags: recording.endsWith(newestRelease.commit) ? [] : ['long'],
