@@ -244,8 +244,8 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'workflow-shared-write-names-one-mail',
     file: 'blocks/workflows/saga-jobs.ts',
-    find: 'putJson(each.key, 0)',
-    replace: 'each',
+    find: '[first, second].flatMap(',
+    replace: '[second].flatMap(',
     source: 'every accepted signal must be read',
     test: 'blocks/workflows/long-runs.test.ts',
     title: 'a new signal|wake their parent',
