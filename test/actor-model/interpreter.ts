@@ -13,6 +13,10 @@ export interface Place {
   nowMs(): number
 }
 
+/** Not enumerable, because 0.3 would refuse the option. */
+const withFailingCycles = <Options>(options: Options): Options =>
+  Object.defineProperty(options, 'failCycles', { value: true })
+
 /** The actor type that runs a program's work, and reports each run to the ledger. */
 export function openWorkers(
   service: ActorService,
@@ -65,13 +69,16 @@ export function openWorkers(
     return next === undefined ? 'answered' : await workers.call(next, 'ask', rest)
   }
 
-  const workers = service.open('workers', {
-    state: { last: '' },
-    partitions,
-    timeout: timeoutMs,
-    retry: { attempts: 2, backoff: 20, onThrow: retries },
-    targets: [effects],
-    methods: { work, ask, done: (self) => self.list<string>('done').slice() },
-  })
+  const workers = service.open(
+    'workers',
+    withFailingCycles({
+      state: { last: '' },
+      partitions,
+      timeout: timeoutMs,
+      retry: { attempts: 2, backoff: 20, onThrow: retries },
+      targets: [effects],
+      methods: { work, ask, done: (self: Self) => self.list<string>('done').slice() },
+    }),
+  )
   return workers
 }

@@ -19,7 +19,7 @@ const partitionsMax = 1_024
 const depthMax = 200
 const optionNames = [
   ...['state', 'methods', 'wake', 'sleep', 'prefix', 'partitions', 'watched', 'keepKeysFor'],
-  ...['timeout', 'readOnly', 'retry', 'targets', 'version', 'migrate', 'copyValues'],
+  ...['timeout', 'readOnly', 'retry', 'targets', 'version', 'migrate', 'copyValues', 'failCycles'],
 ]
 const targetVerbs = { job: 'add', workflow: 'start', publish: 'publish' } as const
 
@@ -54,6 +54,7 @@ export class ActorKind {
   readonly version: number
   readonly migrate: AnyOptions['migrate']
   readonly copiesValues: boolean
+  readonly failsCycles: boolean
   /** Tells are handled as in 0.2: a throw discards one, and a failed wake costs it no attempt. */
   readonly hasPlainTells: boolean
   readonly #targets: readonly ActorTarget[]
@@ -62,7 +63,16 @@ export class ActorKind {
     this.name = name
     this.keys = new ActorKeys(name)
     assertKnownOptions(options, optionNames)
-    const { state, methods, wake, sleep, partitions, migrate, copyValues = false } = options
+    const {
+      state,
+      methods,
+      wake,
+      sleep,
+      partitions,
+      migrate,
+      copyValues = false,
+      failCycles = false,
+    } = options
     const { prefix = `/actors/${keySegment('name', name)}/` } = options
     if (checkedPrefix(prefix).startsWith('/althing/'))
       throw invalidArgument('prefix', prefix, "outside of '/althing/'")
@@ -98,6 +108,8 @@ export class ActorKind {
     this.migrate = migrate
     if (typeof copyValues !== 'boolean') throw invalidArgument('copyValues', copyValues, 'true or false')
     this.copiesValues = copyValues
+    if (typeof failCycles !== 'boolean') throw invalidArgument('failCycles', failCycles, 'true or false')
+    this.failsCycles = failCycles
     this.#targets = checkedTargets(options.targets)
   }
 

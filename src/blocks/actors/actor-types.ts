@@ -126,6 +126,8 @@ export interface ActorsOptions<
    * lets calls wait that long. Default `'1m'`, at most `'1d'`.
    */
   readonly timeout?: Duration
+  /** Whether a call fails after about 12 s if it closes a cycle of awaited calls. Default false: the cycle is only logged. */
+  readonly failCycles?: boolean
   /**
    * The names of methods that change nothing. They answer even while another method is running, and do not
    * see its uncommitted changes.

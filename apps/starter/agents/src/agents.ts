@@ -20,6 +20,7 @@ export function openAgents(althing: Althing) {
   return althing.actors.open('agents', {
     state: { pending: [] as Turn[] },
     timeout: '10m',
+    failCycles: true,
     retry: { onThrow: true },
     readOnly: ['history'],
     methods: {

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { type App, failureOf, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
 import { ActorService } from '../actor-service.ts'
 import { type Counter, type Counters, hostScripted, openCounters } from '../actors.test-support.ts'
@@ -14,7 +14,7 @@ test.each<[string, Ask]>([
   ['one of several', (_, counters) => Promise.all(['a', 'c'].map((id) => counters.call(id, 'add', 1)))],
 ])('a call that closes a cycle fails, names it and never runs: %s', (_, ask) =>
   simulate(async (app) => {
-    const { counters, inside } = await hostScripted(app, { timeout: '10m' })
+    const { counters, inside } = await hostScripted(app, { timeout: '10m', failCycles: true })
     const startMs = app.world.clock.monotonicMs()
     const error = await failureOf(inside('a', () => inside('b', (self) => ask(app, counters, self))))
     const cycle = ['counters/b.run', 'counters/a.add']
@@ -33,7 +33,11 @@ test.each<[string, Ask]>([
   ['only reads', (_, counters) => counters.call('a', 'get').then(() => counters.tell('a', 'add', 1))],
 ])('a cycle finishes if its last call %s', (_, ask) =>
   simulate(async (app) => {
-    const { counters, inside } = await hostScripted(app, { timeout: '10m', readOnly: ['get'] })
+    const { counters, inside } = await hostScripted(app, {
+      timeout: '10m',
+      failCycles: true,
+      readOnly: ['get'],
+    })
     const slowly = async (self: Counter): Promise<void> => {
       await ask(app, counters, self)
       await sleep(app.world, 25_000)
@@ -47,12 +51,17 @@ test('two requests that lock each other across types and processes are noticed',
   simulate(async (app, bed) => {
     const open = (on: App) => {
       const run = (): Promise<unknown> => sleep(on.world, 2_000).then(() => others.call('b', 'ping'))
-      const counters = openCounters(on, { timeout: '10m', run })
+      const counters = openCounters(on, { timeout: '10m', failCycles: true, run })
       const methods = {
         ping: () => {},
         ask: () => sleep(on.world, 500).then(() => counters.call('a', 'get')),
       }
-      const others = new ActorService(on).open('others', { state: {}, timeout: '10m', methods })
+      const others = new ActorService(on).open('others', {
+        state: {},
+        timeout: '10m',
+        failCycles: true,
+        methods,
+      })
       return { counters, others }
     }
     bed.spawn('other', async (on) => void (await open(on).others.host()))
@@ -60,4 +69,16 @@ test('two requests that lock each other across types and processes are noticed',
     await counters.host()
     const errors = await Promise.all([counters.call('a', 'run'), others.call('b', 'ask')].map(failureOf))
     expect(String(errors)).toContain('counters/a.get -> others/b.ping')
+  }))
+
+test('by default a cycle is only logged, so a slow timer can still end it', () =>
+  simulate(async (app) => {
+    const log = vi.spyOn(app.world.logger, 'log')
+    const { counters, inside } = await hostScripted(app, { timeout: '10m' })
+    const ask = () => Promise.race([counters.call('a', 'add', 1), sleep(app.world, 30_000)])
+    await inside('a', () => inside('b', ask))
+    expect(await counters.call('a', 'add', 0)).toBe(1)
+    expect(
+      log.mock.calls.filter(([, text]) => text.includes('counters/b.run -> counters/a.add')),
+    ).toHaveLength(1)
   }))

@@ -1,5 +1,5 @@
 // Finds actors that await each other, by edge chasing (Chandy, Misra and Haas). A method that blocks others sends a probe
-// along each call that it awaits. If a probe comes back through a call that the method blocks, that call fails.
+// along each call that it awaits. If a probe comes back through a call that the method blocks, that call closes a cycle.
 import type { Store } from '../../../core/contracts/store.ts'
 import type { Activation } from '../activation/activation.ts'
 import type { Attempt, Attempts } from '../activation/attempts.ts'
@@ -17,6 +17,7 @@ export interface Waits {
   readonly calls: Map<Call, Caller>
   /** The origins of the probes that it has passed on in this round. */
   readonly origins: Set<string>
+  isCycleLogged?: true
 }
 
 interface Probe {
@@ -67,7 +68,11 @@ export class CallGraph {
 }
 
 /** Answers true for a cycle, since a call to a straggler waits at its caller, and must fail there. */
-export function answerProbe({ dispatcher }: Silo, actor: Activation | undefined, request: Request): void {
+export function answerProbe(
+  { dispatcher, kind, world }: Silo,
+  actor: Activation | undefined,
+  request: Request,
+): void {
   const { origin, serial, path } = (request.input ?? {}) as Probe
   const isFollowed = (each: Request | undefined): boolean => each?.serial() === serial
   const serving = actor?.attempts.find((each) => isFollowed(each.request))
@@ -76,6 +81,12 @@ export function answerProbe({ dispatcher }: Silo, actor: Activation | undefined,
     return request.succeed(undefined, undefined)
   const isBlocked = serving === undefined && (actor.isStraggler || actor.mailbox?.some(isFollowed) === true)
   const isCycle = isBlocked && attempt.waits.name === origin && attempt.stop === undefined
+  if (isCycle && !kind.failsCycles) {
+    const advice = 'set failCycles on the actor type, so that the call fails instead of waiting for a timeout'
+    if (!attempt.waits.isCycleLogged) world.logger.log('warn', callCycle(path).message, { advice })
+    attempt.waits.isCycleLogged = true
+    return request.succeed(false, undefined)
+  }
   if (isCycle) for (const call of dispatcher.mailboxes.take(actor, isFollowed)) call.refuse(callCycle(path))
   else if (isBlocked || serving !== undefined) sendProbes(attempt, origin, path)
   request.succeed(isCycle, undefined)
