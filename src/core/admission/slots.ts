@@ -7,6 +7,10 @@ export class Slots {
     this.#free = count
   }
 
+  get waiting(): number {
+    return this.#waiting.length
+  }
+
   /** Returns a promise if the caller must wait. Either way, call `leave` afterwards. */
   enter(): Promise<void> | undefined {
     return this.#free-- > 0 ? undefined : new Promise((resolve) => this.#waiting.push(resolve))

@@ -1,3 +1,4 @@
+import { Slots } from '../../core/admission/slots.ts'
 import { BurstTracker, type PendingCall } from '../../core/admission/burst-tracker.ts'
 import { backoffMs } from '../../core/base/backoff.ts'
 import { AlthingError, asAlthingError, type ErrorCode, withOutcome } from '../../core/contracts/errors.ts'
@@ -52,6 +53,8 @@ export function unary<Request, Response>(
 /** Calls, and bytes of their requests, under way at a time. Past it: `overloaded`. */
 const callsMax = 20_000
 const bytesMax = 256 * 1024 * 1024
+/** Starting thousands of gRPC streams blocks the event loop for seconds. Calls with their own timeout, such as renewals, do not count. */
+const maxSent = 256
 
 /** A member that says nothing for this long is asked no more, if another can be. */
 const silenceMs = 2_000
@@ -69,6 +72,7 @@ export class EtcdCalls {
   readonly timeoutMs: number
   readonly #running = new Set<{ close(): void }>()
   readonly #bursts: BurstTracker
+  readonly #slots = new Slots(maxSent)
   #bytes = 0
 
   constructor(
@@ -100,8 +104,13 @@ export class EtcdCalls {
     return withDeadline<T>(this.#world, request.options, bound, (settle, pending) => {
       this.#running.add(call)
       this.#bytes += bytes
-      call.start(settle, pending, () => {
-        if (this.#running.delete(call)) this.#bytes -= bytes
+      const slots = request.options.timeoutMs === undefined ? this.#slots : undefined
+      const turn = slots?.enter()
+      call.start(settle, pending, turn, () => {
+        if (!this.#running.delete(call)) return
+        this.#bytes -= bytes
+        if (turn === undefined) slots?.leave()
+        else void turn.then(() => slots?.leave())
       })
     })
   }
@@ -173,11 +182,17 @@ class Call<T> {
     return this.#mayBeApplied || this.#isUnderWay ? 'unknown' : 'none'
   }
 
-  start(settle: Settle<T>, pending: PendingCall | undefined, over: () => void): void {
+  start(
+    settle: Settle<T>,
+    pending: PendingCall | undefined,
+    turn: Promise<void> | undefined,
+    over: () => void,
+  ): void {
     this.#pending = pending
     this.#settle = settle
     this.#over = over
-    this.#attempt()
+    if (turn === undefined) this.#attempt()
+    else void turn.then(() => this.#attempt())
   }
 
   /** The caller waits no longer. */

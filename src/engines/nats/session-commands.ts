@@ -1,3 +1,4 @@
+import { Slots } from '../../core/admission/slots.ts'
 import { AlthingError, errorFromJson, refusal } from '../../core/contracts/errors.ts'
 import { decodeCommand, encodeCommand, encodeMutation } from '../../core/model/codec.ts'
 import type { StoreMutation, StoreReply } from '../../core/model/types.ts'
@@ -9,8 +10,9 @@ export type ReplyCallback = (error: AlthingError | undefined, reply: StoreReply 
 /** Stamped when it is sent, which is when the session is open. */
 const noStamp = { session: 0, sequence: 0, acknowledged: 0 }
 
-/** While a session that was given up is replaced. */
-const waitingMax = 4_096
+/** A session keeps 4,096 replies, and refuses commands beyond them. */
+const maxSent = 4_000
+const maxWaiting = 10_000
 
 /** A command on its way. */
 interface Submission {
@@ -28,8 +30,9 @@ export class SessionCommands {
   readonly #writer: LogWriter
   readonly #ownerKey: () => string
   #stamps: CommandStamps | undefined
-  /** Commands that wait for a session: at most {@link waitingMax}. */
+  /** Commands that wait for a session: at most {@link maxSent}. */
   readonly #waiting = new Set<Submission>()
+  readonly #slots = new Slots(maxSent)
   #isOpening = false
 
   /** `ownerKey` names each new session: random. */
@@ -40,10 +43,32 @@ export class SessionCommands {
 
   /** The bytes of this moment are what is sent. `mutation` must be well formed. */
   submit(mutation: StoreMutation, done: ReplyCallback): Abandon {
+    if (this.#slots.waiting >= maxWaiting) {
+      done(refusal('overloaded', `${maxWaiting} writes are already waiting for NATS; retry later`), undefined)
+      return () => 'none'
+    }
     const data = encodeMutation(mutation, noStamp)
-    const submission: Submission = { data, done, stamp: undefined, abandon: () => 'none' }
-    this.#send(submission)
+    const turn = this.#slots.enter()
+    let [hasSlot, isOver] = [turn === undefined, false]
+    const leave = (): void => {
+      if (isOver) return
+      if (hasSlot) this.#slots.leave()
+      isOver = true
+    }
+    const end: ReplyCallback = (error, reply) => {
+      leave()
+      done(error, reply)
+    }
+    const submission: Submission = { data, done: end, stamp: undefined, abandon: () => 'none' }
+    if (turn === undefined) this.#send(submission)
+    else
+      void turn.then(() => {
+        hasSlot = true
+        if (isOver) this.#slots.leave()
+        else this.#send(submission)
+      })
     return () => {
+      leave()
       this.#waiting.delete(submission)
       if (submission.stamp !== undefined) this.#stamps?.settle(submission.stamp)
       return submission.abandon()
@@ -99,11 +124,6 @@ export class SessionCommands {
   }
 
   #waitForSession(submission: Submission): void {
-    if (this.#waiting.size >= waitingMax) {
-      const message = `${waitingMax} commands are already waiting for a client session on NATS; retry later`
-      submission.done(refusal('overloaded', message), undefined)
-      return
-    }
     submission.abandon = () => 'none'
     this.#waiting.add(submission)
     if (!this.#isOpening) this.open(() => undefined)
