@@ -242,6 +242,7 @@ describe('an option that is `undefined` counts as not given, by', () => {
       expect(await saga.run(0, none('StartOptions'))).toBe(1)
       const parent = transactions.saga('parent', async (run) => {
         await run.transaction('none', () => {}, none('TransactionOptions'))
+        await run.race({ only: run.step('only', () => 1) }, none('RaceOptions'))
         return await run.child('one', saga, await run.waitFor('go'), none('ChildOptions'))
       })
       await parent.start(0, { id: 'p' })
