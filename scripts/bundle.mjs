@@ -8,6 +8,7 @@ import { withCheapSpreads } from './cheap-spreads.mjs'
 import { asCommonJs, assertNoCycle, inlineFacades } from './common-js.mjs'
 import { deferredBlocks } from './deferred-blocks.mjs'
 import { entryPoints, forwards } from './entry-points.mjs'
+import { withJoinedLiterals } from './joined-literals.mjs'
 import { bundleCommand } from './key-commands.mjs'
 import { leanPackages } from './lean-packages.mjs'
 import { licencesOf } from './licences.mjs'
@@ -90,7 +91,9 @@ const finalForm = {
     const chunks = Object.values(files)
     assertNoCycle(chunks)
     for (const chunk of chunks)
-      chunk.code = asCommonJs(withCheapSpreads(chunk.code), { isProgram: isProgram(chunk) })
+      chunk.code = asCommonJs(withCheapSpreads(withJoinedLiterals(chunk.code)), {
+        isProgram: isProgram(chunk),
+      })
     inlineFacades(files)
   },
 }
