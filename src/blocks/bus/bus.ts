@@ -62,7 +62,7 @@ export interface SubscribeOptions {
 
 /** Options for a request on the bus. */
 export interface RequestOptions extends Omit<PublishOptions, 'timeoutMs'> {
-  /** How long to wait for the reply. Default `'5s'`. */
+  /** How long to wait for the reply. Default `'5s'`, which in a burst counts from the last reply to an earlier request. */
   readonly timeout?: Duration
 }
 
@@ -183,6 +183,7 @@ export class BusService extends Service {
       header: this.#header(subject, options),
       data: dataText(checkLoss(this.world, 'data', data)),
       timeoutMs: durationArgument('timeout', timeout),
+      isDefaultTimeout: options.timeout === undefined,
       signal,
     }
     return await this.whileOpen(signal, async (either) => {

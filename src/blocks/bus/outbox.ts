@@ -1,3 +1,4 @@
+import { BurstTracker } from '../../core/admission/burst-tracker.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { Batcher } from '../../core/base/batcher.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
@@ -33,9 +34,11 @@ const timeoutMsDefault = 5_000
 export class Outbox {
   readonly #options: OutboxOptions
   readonly #waiting: Batcher<Waiting>
+  readonly #bursts: BurstTracker
 
   constructor(options: OutboxOptions) {
     this.#options = options
+    this.#bursts = new BurstTracker(options.world)
     this.#waiting = new Batcher({
       lanes: 1,
       bytesMax: options.bytesMax,
@@ -46,10 +49,8 @@ export class Outbox {
     })
   }
 
-  async send(
-    { message, to }: Outgoing,
-    { signal, timeoutMs = timeoutMsDefault }: CallOptions,
-  ): Promise<void> {
+  async send({ message, to }: Outgoing, options: CallOptions): Promise<void> {
+    const { signal, timeoutMs = timeoutMsDefault } = options
     const limit = this.#options.bytesMax - headBytes
     if (message.length > limit)
       throw refusal(
@@ -74,16 +75,19 @@ export class Outbox {
       waiting.state = 'given-up'
       return new AlthingError(code, text, { outcome })
     }
+    const pending = this.#bursts.begin(options)
     const wait = new WaitLimit()
       .endWith(signal, () => failure('aborted', 'the call was aborted by its signal'))
-      .endAfter(this.#options.world, timeoutMs, () =>
+      .endAfter({ timers: pending }, timeoutMs, () =>
         failure('timeout', `the message could not be written within ${timeoutMs} ms`),
       )
     try {
       wait.throwIfEnded()
       this.#waiting.add(waiting)
       await untilAborted(waiting.written.promise, wait.signal, ({ reason }) => reason)
+      pending.answered()
     } finally {
+      pending.end()
       wait.dispose()
     }
   }

@@ -1,3 +1,4 @@
+import { BurstTracker } from '../../core/admission/burst-tracker.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import {
@@ -37,6 +38,8 @@ export interface Question {
   readonly header: MessageHeader & { readonly subject: string }
   readonly data: string
   readonly timeoutMs: number
+  /** The default timeout moves with a burst. */
+  readonly isDefaultTimeout: boolean
   readonly signal: AbortSignal | undefined
 }
 
@@ -49,6 +52,7 @@ const handBackMs = 1_000
 /** Questions to one of those who reply to a subject, and their answers. */
 export class Requests {
   readonly #parts: RequestsParts
+  readonly #bursts: BurstTracker
   readonly #asked = new Map<string, Deferred<BusMessage>>()
   readonly #inboxes = new Map<string, Inbox>()
   readonly #refusals: [BusMessage, AlthingError][] = []
@@ -57,6 +61,7 @@ export class Requests {
 
   constructor(parts: RequestsParts) {
     this.#parts = parts
+    this.#bursts = new BurstTracker(parts.world)
   }
 
   async ask({ header, data, signal, ...question }: Question): Promise<unknown> {
@@ -70,7 +75,13 @@ export class Requests {
     let outcome: 'none' | 'unknown' = 'none'
     const late = (): AlthingError =>
       new AlthingError('timeout', `${subject} was not answered within ${timeoutMs} ms`, { outcome })
-    const limit = new WaitLimit().endWith(signal).endWith(scope?.signal).endAfter(world, timeoutMs, late)
+    const pending = this.#bursts.begin(
+      question.isDefaultTimeout && scopeLeftMs === Infinity ? {} : { timeoutMs },
+    )
+    const limit = new WaitLimit()
+      .endWith(signal)
+      .endWith(scope?.signal)
+      .endAfter({ timers: pending }, timeoutMs, late)
     let answered = createDeferred<BusMessage>()
     this.#asked.set(id, answered)
     const gone = new Set<string>()
@@ -87,7 +98,9 @@ export class Requests {
         const { id: to, address } = replier
         const replyTo = address && this.#parts.address
         outcome = 'unknown'
-        const leftMs = Math.ceil(askedMs + timeoutMs - world.clock.monotonicMs())
+        const leftMs = Math.ceil(
+          pending.deadlineMs(askedMs + timeoutMs, timeoutMs) - world.clock.monotonicMs(),
+        )
         const asked = { ...header, id, to, from: self, replyTo, timeoutMs: Math.max(0, leftMs), retriesLeft }
         await send(asked, data, address, limit.signal)
         const answer = await answered.promise
@@ -100,10 +113,12 @@ export class Requests {
     }
     try {
       const answer = await untilAborted(work(), limit.signal, ({ reason }) => reason)
+      pending.answered()
       if (answer.header.error !== undefined) throw errorFromJson(answer.header.error)
       return dataOf(answer)
     } finally {
       limit.dispose()
+      pending.end()
       this.#asked.delete(id)
     }
   }

@@ -46,3 +46,20 @@ test('a replier keeps no key for each requester that it has answered', () =>
     expect(await keysUnder(app.store, directPrefix)).toHaveLength(1)
     expect(await keysUnder(app.store, messagesPrefix)).toEqual([])
   }))
+
+test.each([
+  ['outlasts the default timeout', {}, ['fulfilled']],
+  ["keeps the caller's timeout", { timeout: '5s' }, ['fulfilled', 'rejected']],
+])('a burst of requests over a slow store %s', (_, options, ends) =>
+  simulate(async (app) => {
+    const txn: Store['txn'] = (...args) => sleep(app.world, 1_000).then(() => app.store.txn(...args))
+    await using asker = new BusService({ ...app, store: overriding(app.store, { txn }) })
+    await using replier = new BusService(app)
+    await replier.reply('size', ({ data }) => String(data).length)
+    const text = 'x'.repeat(100_000)
+    const all = await Promise.allSettled(
+      Array.from({ length: 100 }, () => asker.request('size', text, options)),
+    )
+    expect([...new Set(all.map(({ status }) => status))]).toEqual(ends)
+  }),
+)

@@ -141,7 +141,11 @@ export class WaitLimit {
     return this
   }
 
-  endAfter(world: Pick<World, 'timers'>, delayMs: number, reason: () => unknown): this {
+  endAfter(
+    world: { readonly timers: Pick<World['timers'], 'after'> },
+    delayMs: number,
+    reason: () => unknown,
+  ): this {
     const timer = world.timers.after(delayMs, () => this.#controller.abort(reason()), true)
     this.#release.push(() => timer.cancel())
     return this

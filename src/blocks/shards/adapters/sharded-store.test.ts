@@ -1,9 +1,10 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { textFromBytes } from '../../../core/base/bytes.ts'
 import { divisions } from '../../../core/contracts/shards.ts'
 import type { Store, WatchBatch } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { eventually, get, put, sleep } from '../../../cluster/node/growing-cluster.test-support.ts'
+import { PreparedTxns } from '../model/prepared-txns.ts'
 import { OrderedHost } from '../server/ordered-host.ts'
 import { Session } from '../../../core/store/session.ts'
 import { putting, type ShardedScene, withShards } from '../sharded-cluster.test-support.ts'
@@ -403,3 +404,22 @@ describe('a session', () => {
     },
   )
 })
+
+test('a burst of listings takes its locks a part at a time', () =>
+  withShards(
+    halves,
+    async ({ store }) => {
+      await put(store, 'k', 'x')
+      using blocks = vi.spyOn(PreparedTxns.prototype, 'block')
+      let maxLocks = 0
+      blocks.mockImplementation(function (this: PreparedTxns) {
+        maxLocks = Math.max(maxLocks, this.size)
+        return false
+      })
+      const all = await Promise.all(Array.from({ length: 700 }, () => store.range({ key: 'a', end: 'z' })))
+      expect(new Set(all.map(({ count }) => count))).toEqual(new Set([1]))
+      expect(maxLocks).toBeGreaterThan(100)
+      expect(maxLocks).toBeLessThanOrEqual(512)
+    },
+    one,
+  ))

@@ -1,3 +1,4 @@
+import { EntryGate } from '../../../core/admission/entry-gate.ts'
 import type { ByteString } from '../../../core/base/bytes.ts'
 import {
   type AlthingError,
@@ -30,6 +31,7 @@ import {
   type WatchRequest,
   type WriteOptions,
 } from '../../../core/contracts/store.ts'
+import { untilAborted } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { clusterCapabilities } from '../../../cluster/client/cluster-capabilities.ts'
 import type { ClusterStore } from '../../../engines/cluster/cluster-store.ts'
@@ -42,6 +44,7 @@ import { clientMutation, clientRange } from '../../../core/model/system-keys.ts'
 import { isReadOnly, type TxnMutation } from '../../../core/model/txn.ts'
 import { validateMutation, validateRange } from '../../../core/model/validate.ts'
 import { checkReadOptions } from '../read-options.ts'
+import { divide } from './divided-txn.ts'
 import { ShardCommands } from './shard-commands.ts'
 import type { ShardRouter } from './shard-router.ts'
 import { ShardTxns } from './shard-txns.ts'
@@ -55,6 +58,9 @@ export const shardedCapabilities: StoreCapabilities = {
   sharded: true,
 }
 
+/** A listing locks its range on each shard. Thousands at once would hold those locks until they expire. */
+const maxListings = 512
+
 /** {@link Store} over shards whose writes are ordered. Leases live in the cluster's default store, `home`. */
 export class ShardedStore implements Store {
   readonly capabilities = shardedCapabilities
@@ -67,6 +73,8 @@ export class ShardedStore implements Store {
   readonly #commands: ShardCommands
   readonly #txns: ShardTxns
   readonly #watches = new Set<ShardedWatch>()
+  /** By the shards that they read, so a shard that is down delays no others. */
+  readonly #listings = new Map<string, EntryGate>()
 
   constructor(world: World, router: ShardRouter, home: ClusterStore) {
     this.#world = world
@@ -89,7 +97,9 @@ export class ShardedStore implements Store {
     const txn = reading(clientRange(request))
     const call = this.#begin(options, true)
     const { revision, replies } = await (request.revision === undefined
-      ? this.#txns.run(txn, options, call)
+      ? request.end === undefined || options.timeoutMs !== undefined
+        ? this.#txns.run(txn, options, call)
+        : this.#list(txn, options)
       : this.#txns.readAt(txn, request.revision, call))
     const { kvs, count, more } = replies[0] as Extract<OperationReply, { op: 'range' }>
     return { revision, kvs, count, more }
@@ -208,6 +218,23 @@ export class ShardedStore implements Store {
       )
     if (this.#router.link.isClosed) throw closedError(onlyReads ? undefined : 'none')
     return new TimedCall(this.#world, options, this.#router.link.timeoutMs, this.#router.link.bursts)
+  }
+
+  /** The timeout starts when the listing gets its turn. */
+  #list(txn: TxnMutation, options: ReadOptions): Promise<TxnReply> {
+    const run = (): Promise<TxnReply> => this.#txns.run(txn, options, this.#begin(options, true))
+    const shards = divide(this.#router.finder, txn).map(({ shard }) => shard.id)
+    if (shards.length === 1) return run()
+    const name = `${options.consistency} ${shards.join()}`
+    const gate = this.#listings.get(name) ?? new EntryGate(maxListings)
+    if (this.#listings.size > 1_000) this.#listings.clear()
+    this.#listings.set(name, gate)
+    const listed = gate.pass(this.#world.clock, options.signal, async (served) => {
+      const reply = await run()
+      served()
+      return reply
+    })
+    return untilAborted(listed, options.signal)
   }
 
   /** The past does not change, so it is read first, for both branches. */
