@@ -45,13 +45,16 @@ function statementText(node, code, mutable) {
     return `exports.default = ${code.slice(node.declaration.start, node.declaration.end)};`
   if (node.type === 'ExportAllDeclaration' || node.declaration)
     throw new Error(`unexpected in a chunk: ${code.slice(node.start, node.start + 80)}`)
-  const lines = node.specifiers.map(({ local, exported }) => {
-    if (node.source) return `exports.${exported.name} = ${required(node.source)}.${local.name};`
+  const pairs = node.specifiers.map(({ local, exported }) => {
+    if (node.source) return [exported.name, `${required(node.source)}.${local.name}`]
     if (mutable.has(local.name))
       throw new Error(`${local.name} can change, and another chunk would not see it: export a function`)
-    return `exports.${exported.name} = ${local.name};`
+    return [exported.name, local.name]
   })
-  return lines.join('\n')
+  // Names of one or two letters are the bundler's own. No tool needs to find those in the text, so they take the shorter form.
+  if (pairs.length > 2 && pairs.every(([name]) => name.length <= 2))
+    return `Object.assign(exports, { ${pairs.map((pair) => pair.join(': ')).join(', ')} });`
+  return pairs.map(([name, value]) => `exports.${name} = ${value};`).join('\n')
 }
 
 /** A program may use `await` at its top level, so it exports the promise of its end. */

@@ -61,7 +61,7 @@ const shortLocals = {
   name: 'short-locals',
   transform: {
     filter: {
-      id: /node_modules.(@platformatic|undici|msgpackr|pino|sonic-boom|thread-stream|safe-stable-stringify)\W.*\.js$/,
+      id: /node_modules.(@platformatic|undici|msgpackr|pino|sonic-boom|thread-stream|safe-stable-stringify|croner|zod|jose|ws|commander|prom-client|hono)\W.*\.js$/,
     },
     handler(code, id) {
       const keepNames = { function: true, class: true }
