@@ -25,9 +25,9 @@ import {
   sendOptionNames,
 } from '../../core/messages/message.ts'
 import { QueueService } from '../queues/queue-service.ts'
-import { type BusMessage, decodeMessage, type Message, shownMessage } from './bus-message.ts'
+import { decodeMessage, type Message, shownMessage } from './bus-message.ts'
 import { Exchange, type ExchangeOptions } from './exchange.ts'
-import { Inbox } from './inbox.ts'
+import { Inbox, type InboxOptions } from './inbox.ts'
 import { createLiveParts, type LiveParts } from './live/live-parts.ts'
 import { LiveStream } from './live/live-stream.ts'
 import type { LiveOptions } from './live/live-types.ts'
@@ -212,7 +212,8 @@ export class BusService extends Service {
     const inbox = this.#inbox(
       pattern,
       options,
-      (message) => this.#requests.answer(message, () => handle(shownMessage<Data>(message))),
+      (message, handled) =>
+        this.#requests.answer(message, () => handle(shownMessage<Data>(message)), handled),
       placeOf(this.world.clock, `bus ${pattern}`),
     )
     await this.#listen(options.signal)
@@ -283,12 +284,7 @@ export class BusService extends Service {
     return { ...messageHeader(options, this.world.clock.wallMs()), subject }
   }
 
-  #inbox(
-    pattern: string,
-    given: SubscribeOptions,
-    handle: (message: BusMessage) => unknown,
-    place?: Place,
-  ): Inbox {
+  #inbox(pattern: string, given: SubscribeOptions, handle: InboxOptions['handle'], place?: Place): Inbox {
     this.assertOpen()
     const options = resolveAliases(given, { maxMessages: 'messagesMax' })
     warnOfUnknownOptions(options, ['concurrency', 'messagesMax', 'signal'])
@@ -297,9 +293,9 @@ export class BusService extends Service {
       world: this.world,
       pattern,
       place,
-      handle: (message) => {
+      handle: (message, handled) => {
         const { header } = message
-        return handleTraced({ id: header.id, header, destination: pattern }, () => handle(message))
+        return handleTraced({ id: header.id, header, destination: pattern }, () => handle(message, handled))
       },
       concurrency: wholeNumber('concurrency', concurrency, 1, 10_000),
       messagesMax: wholeNumber('messagesMax', messagesMax, 1, 1_000_000),

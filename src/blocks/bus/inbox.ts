@@ -20,7 +20,8 @@ export interface InboxOptions {
   readonly messagesMax: number
   /** Of a replier, whose requests are shed under overload. Published messages are not. */
   readonly place: Place | undefined
-  readonly handle: (message: BusMessage) => unknown
+  /** After `handled`, the next message may start. A drain still waits for the result. */
+  readonly handle: (message: BusMessage, handled: () => void) => unknown
 }
 
 interface Waiting {
@@ -45,6 +46,8 @@ export class Inbox {
   #order = 0
   #bytes = 0
   #active = 0
+  /** Active messages that only wait for their reply to be written. */
+  #replying = 0
   /** The messages being handled, by slot. A set would slow down quick handlers. */
   readonly #slots: (BusMessage | undefined)[] = []
   readonly #freeSlots: number[] = []
@@ -116,7 +119,7 @@ export class Inbox {
   }
 
   get #canStart(): boolean {
-    return this.#waiting.size > 0 && this.#active < this.#options.concurrency
+    return this.#waiting.size > 0 && this.#active - this.#replying < this.#options.concurrency
   }
 
   #add(waiting: Waiting): void {
@@ -161,8 +164,13 @@ export class Inbox {
     const { world, pattern, handle } = this.#options
     const slot = this.#freeSlots.pop() ?? this.#slots.length
     this.#slots[slot] = message
+    let isReplying = false
     try {
-      await handle(message)
+      await handle(message, () => {
+        if (!isReplying) this.#replying++
+        isReplying = true
+        this.#next()
+      })
     } catch (error) {
       this.failed++
       const { subject, id } = message.header
@@ -175,6 +183,7 @@ export class Inbox {
     this.#slots[slot] = undefined
     this.#freeSlots.push(slot)
     this.#active--
+    if (isReplying) this.#replying--
     this.#next()
   }
 

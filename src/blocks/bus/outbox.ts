@@ -2,9 +2,9 @@ import { BurstTracker } from '../../core/admission/burst-tracker.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { Batcher } from '../../core/base/batcher.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
+import { listenForAbort } from '../../core/base/listen-for-abort.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
-import { untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 
 export interface OutboxOptions {
@@ -70,25 +70,27 @@ export class Outbox {
         },
       )
     const waiting: Waiting = { message, to, written: createDeferred(), state: 'waiting' }
-    const failure = (code: 'aborted' | 'timeout', text: string): AlthingError => {
+    // No signal of its own: on Node.js 20, one costs more than the rest of a message.
+    const giveUp = (code: 'aborted' | 'timeout', text: string): void => {
       const outcome = waiting.state === 'sent' ? 'unknown' : 'none'
       waiting.state = 'given-up'
-      return new AlthingError(code, text, { outcome })
+      waiting.written.reject(new AlthingError(code, text, { outcome }))
     }
+    const onAbort = (): void => giveUp('aborted', 'the call was aborted by its signal')
     const pending = this.#bursts.begin(options)
-    const wait = new WaitLimit()
-      .endWith(signal, () => failure('aborted', 'the call was aborted by its signal'))
-      .endAfter({ timers: pending }, timeoutMs, () =>
-        failure('timeout', `the message could not be written within ${timeoutMs} ms`),
-      )
+    const timer = pending.after(timeoutMs, () =>
+      giveUp('timeout', `the message could not be written within ${timeoutMs} ms`),
+    )
+    const unlisten = signal && listenForAbort(signal, onAbort)
     try {
-      wait.throwIfEnded()
-      this.#waiting.add(waiting)
-      await untilAborted(waiting.written.promise, wait.signal, ({ reason }) => reason)
+      if (signal?.aborted === true) onAbort()
+      else this.#waiting.add(waiting)
+      await waiting.written.promise
       pending.answered()
     } finally {
       pending.end()
-      wait.dispose()
+      timer.cancel()
+      unlisten?.()
     }
   }
 

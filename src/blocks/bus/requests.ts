@@ -98,9 +98,9 @@ export class Requests {
         const { id: to, address } = replier
         const replyTo = address && this.#parts.address
         outcome = 'unknown'
-        const leftMs = Math.ceil(
-          pending.deadlineMs(askedMs + timeoutMs, timeoutMs) - world.clock.monotonicMs(),
-        )
+        const leftMs = pending.waitsInBurst
+          ? timeoutMs
+          : Math.ceil(askedMs + timeoutMs - world.clock.monotonicMs())
         const asked = { ...header, id, to, from: self, replyTo, timeoutMs: Math.max(0, leftMs), retriesLeft }
         await send(asked, data, address, limit.signal)
         const answer = await answered.promise
@@ -145,11 +145,14 @@ export class Requests {
   }
 
   /** Sends what `reply` returns, or what it fails with, to who has asked. */
-  async answer(question: BusMessage, reply: () => unknown): Promise<void> {
+  async answer(question: BusMessage, reply: () => unknown, handled: () => void): Promise<void> {
     try {
       const data = resultJson('data', await reply())
       this.#sendRefusals()
-      await this.#answer(question, data)
+      const written = this.#answer(question, data)
+      // Otherwise a replier would serve one request for each write of the store.
+      handled()
+      await written
     } catch (error) {
       const { subject, id } = question.header
       logUserError(
@@ -159,7 +162,9 @@ export class Requests {
         error,
         { subject, id },
       )
-      await this.#answer(question, '', { error: sentError(error).toJSON() })
+      const written = this.#answer(question, '', { error: sentError(error).toJSON() })
+      handled()
+      await written
     }
   }
 

@@ -63,3 +63,18 @@ test.each([
     expect([...new Set(all.map(({ status }) => status))]).toEqual(ends)
   }),
 )
+
+test('replies share writes, while their handlers run one at a time', () =>
+  simulate(async (app) => {
+    const txn: Store['txn'] = (...args) => sleep(app.world, 100).then(() => app.store.txn(...args))
+    await using asker = new BusService(app)
+    await using replier = new BusService({ ...app, store: overriding(app.store, { txn }) })
+    let running = 0
+    await replier.reply('count', async () => {
+      running++
+      await sleep(app.world, 1)
+      return running--
+    })
+    const counts = await Promise.all(Array.from({ length: 500 }, () => asker.request('count', null)))
+    expect(new Set(counts)).toEqual(new Set([1]))
+  }))
