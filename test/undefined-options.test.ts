@@ -368,6 +368,7 @@ describe('an option that is `undefined` counts as not given, by', () => {
       await live.produce({}, () => {}, none('LiveProduceOptions'))
       expect(await live.end(none('LiveEndOptions'))).toBe(false)
       for await (const { type } of live.follow(none('LiveFollowOptions'))) expect(type).toBe('end')
+      expect(await live.response({ headers: {} }, none('LiveResponseOptions')).text()).toContain('id: end')
       const exchange = bus.exchange('c', none('ExchangeOptions'))
       expect(await exchange.publish('a', 1, none('RouteOptions'))).toEqual({ status: 'unroutable' })
       for (const each of [bus, queues]) await each.close()

@@ -43,7 +43,7 @@ const queuesAndBus = table(simulated, [
   limit('MiB that wait for a handler', { max: 64, isCostly: true }, 'cut', (app, n) =>
     buffered(app, n, text(MiB - KiB), 1),
   ),
-  limit('bytes of a live chunk', { max: 128 * KiB }, tooLarge('chunk'), ({ bus }, n) =>
+  limit('bytes of a live chunk', { max: 2 * MiB }, tooLarge('chunk'), ({ bus }, n) =>
     bus.live('a').produce({}, ({ write }) => write(text(n - 2))),
   ),
   limit(
@@ -56,6 +56,9 @@ const queuesAndBus = table(simulated, [
       })
       expect((await bus.live('a').read())?.chunks.length).toBe(n)
     },
+  ),
+  limit('parts of a live stream', { max: 2_000, isCostly: true }, tooLarge('parts'), ({ bus }, n) =>
+    inTurn(n, () => bus.live('a').produce({}, () => {}, { append: true })),
   ),
   limit('queues of an exchange', { max: 32 }, tooLarge('queues'), async ({ bus }, n) => {
     const all = bus.exchange('all', { kind: 'fanout' })

@@ -307,7 +307,7 @@ export const serviceMutations: readonly Mutation[] = [
   },
   {
     name: 'live-stale-attempt-starts',
-    file: 'blocks/bus/live/live-writer.ts',
+    file: 'blocks/bus/live/live-opening.ts',
     find: 'token < (former?.token ?? 0)',
     replace: 'token < 0',
     source: 'an attempt can pause before its first write',
@@ -325,7 +325,7 @@ export const serviceMutations: readonly Mutation[] = [
   },
   {
     name: 'live-resume-repeats-page',
-    file: 'blocks/bus/live/live-follower.ts',
+    file: 'blocks/bus/live/live-pages.ts',
     find: 'page.chunks.slice(skipped)',
     replace: 'page.chunks',
     source: 'a client can disconnect in the middle of a page',

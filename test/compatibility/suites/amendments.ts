@@ -46,6 +46,13 @@ const wording: readonly Amendment[] = [
 const raisedLimits: readonly Amendment[] = [
   ['compute-timing.test.ts', '() => 1n]', '() => 2n ** 1024n]'],
   ['sessions/sessions.test.ts', 'count: 1n', 'count: 2n ** 1024n'],
+  // A live chunk was limited to 128 KiB.
+  ['limits/messaging.test-support.ts', "chunk', { max: 128 * KiB }", "chunk', { max: 2 * MiB }"],
+  [
+    'live-stream.test.ts',
+    "x`)).toThrow('the limit is 131072')",
+    "x`.repeat(17))).toThrow('the limit is 2097152')",
+  ],
   // An actor's call was limited to the keys of one transaction.
   ['actors.test.ts', 'notes: idsOf(txnOperationsMax)', 'notes: idsOf(20_001)'],
   [

@@ -2,33 +2,14 @@ import type { Addressee } from '../../../core/block/addressed-watch.ts'
 import { withoutDeadline } from '../../../core/block/call-scope.ts'
 import { insist } from '../../../core/block/insist.ts'
 import { recordIn } from '../../../core/block/key-operations.ts'
-import type { CallOptions, KeyValue, Store, WatchEvent } from '../../../core/contracts/store.ts'
+import type { KeyValue, WatchEvent } from '../../../core/contracts/store.ts'
 import { keepingAlive, untilAborted } from '../../../core/contracts/waiting.ts'
+import { olderChunks } from './live-pages.ts'
 import type { LiveParts } from './live-parts.ts'
-import { type Cursor, endId, eventId, type Head, type Page, pageKey } from './live-records.ts'
+import { type Cursor, endId, eventId, type Head } from './live-records.ts'
 import type { LiveEvent } from './live-types.ts'
 
 type Event = LiveEvent<unknown>
-
-const pagesPerRead = 16
-
-/** The next chunks from `position`, which is before `head.start`. Empty if they have expired. */
-export async function olderChunks(
-  store: Store,
-  head: Head,
-  position: number,
-  options: CallOptions,
-): Promise<unknown[]> {
-  const range = { key: pageKey(head.id, position + 1), end: pageKey(head.id, head.start + 1) }
-  const chunks: unknown[] = []
-  for (const kv of (await store.range({ ...range, limit: pagesPerRead, skipCount: true }, options)).kvs) {
-    const page = recordIn<Page>(kv)
-    const skipped = position + chunks.length - page.start
-    if (skipped < 0) break
-    for (const chunk of page.chunks.slice(skipped)) chunks.push(chunk)
-  }
-  return chunks
-}
 
 /** Derives events from its cursor and the newest head. It buffers nothing, so a slow consumer costs no memory. */
 export class LiveFollower implements Addressee {

@@ -3,12 +3,14 @@
  *
  *     heads/NAME      the current attempt, its state and its newest chunks
  *     pages/ID/END    older chunks of attempt ID, up to position END; never rewritten
+ *     pages/ID/large/POSITION/OFFSET    a piece of a chunk that is too large for a page
+ *     pages/ID/index  the parts that were appended, and the id that this one replaced
  *
- * Every chunk passes through the head, so a follower that keeps up reads no pages.
+ * An attempt that only appends keeps the id and the lease. Every small chunk passes through the head, so a follower that keeps up reads no pages.
  */
-import { bytesFromText } from '../../../core/base/bytes.ts'
+import { bytesFromText, type KeySpan, prefixRange } from '../../../core/base/bytes.ts'
 import { sortable } from '../../../core/block/expiry.ts'
-import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { type AlthingError, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { Compare } from '../../../core/contracts/store.ts'
 import { livePagesPrefix } from '../bus-keys.ts'
 import type { LiveSnapshot } from './live-types.ts'
@@ -20,12 +22,30 @@ export interface Page {
 }
 
 export interface Head extends Page {
-  /** Random, and new for each attempt. It must be the first field: see {@link belongsTo}. */
+  /** Random, and new whenever chunks are replaced. The fields up to `writer` must keep their order: see {@link onlyGrew}. */
   readonly id: string
   readonly attempt: number
   readonly token: number
   readonly state: LiveSnapshot['state']
+  /** Random. It is set until the last part is complete. */
+  readonly writer?: string | undefined
+  /** The size of all chunks, once the last attempt has finished. */
+  readonly bytes?: number | undefined
   readonly error?: string | undefined
+}
+
+/** The chunks that one call of `produce` has appended. */
+export interface Part {
+  /** Names the work. Another `run` of it replaces this part. */
+  readonly name: string
+  readonly run: string
+  readonly token: number
+  readonly start: number
+}
+
+export interface Index {
+  readonly former?: string | undefined
+  readonly parts: Part[]
 }
 
 /** A follower has received `position` chunks of attempt `id`. */
@@ -41,6 +61,14 @@ export function pageKey(id: string, end: number): string {
   return `${livePagesPrefix}${id}/${sortable(end)}`
 }
 
+export function piecesRange(id: string, position: number): KeySpan {
+  return prefixRange(`${livePagesPrefix}${id}/large/${position}/`)
+}
+
+export function indexKey(id: string): string {
+  return `${livePagesPrefix}${id}/index`
+}
+
 /** Encodes a head or a page from chunks that are already JSON. */
 export function withChunks(record: Omit<Head | Page, 'chunks'>, chunks: readonly string[]): Uint8Array {
   return bytesFromText(`${JSON.stringify(record).slice(0, -1)},"chunks":[${chunks.join(',')}]}`)
@@ -48,9 +76,18 @@ export function withChunks(record: Omit<Head | Page, 'chunks'>, chunks: readonly
 
 /** Holds however often the attempt has written, so a fast stale writer cannot starve its successor. */
 export function belongsTo(key: string, id: string): Compare[] {
+  return startsWith(key, `{"id":"${id}"`)
+}
+
+/** Like {@link belongsTo}, but fails once the part is complete, or the stream has ended. */
+export function onlyGrew(key: string, { id, attempt, token, state, writer }: Head): Compare[] {
+  return startsWith(key, JSON.stringify({ id, attempt, token, state, writer }).slice(0, -1))
+}
+
+function startsWith(key: string, fields: string): Compare[] {
   return [
-    { target: 'value', key, op: '>', value: bytesFromText(`{"id":"${id}"`) },
-    { target: 'value', key, op: '<', value: bytesFromText(`{"id":"${id}#`) },
+    { target: 'value', key, op: '>', value: bytesFromText(`${fields},`) },
+    { target: 'value', key, op: '<', value: bytesFromText(`${fields}-`) },
   ]
 }
 
@@ -65,4 +102,18 @@ export function cursorOf(after: string | undefined): Cursor | typeof endId | und
   const match = typeof after === 'string' ? /^([0-9a-f]{16})\.(\d{1,9})$/.exec(after) : null
   if (match === null) throw invalidArgument('after', after, 'the id of an event of this stream')
   return { id: match[1] as string, position: Number(match[2]) }
+}
+
+export function superseded(): AlthingError {
+  return refusal(
+    'stale-token',
+    'this attempt no longer owns the live stream: it was replaced or ended, for example by a retry of the same job',
+  )
+}
+
+export function expired(): AlthingError {
+  return refusal(
+    'lost',
+    'the live stream expired because this process could not renew it within its retention',
+  )
 }

@@ -218,10 +218,11 @@ describe('a live stream', () => {
   test('takes chunks up to the limit, and refuses bad input', async () => {
     await withBed(async (app) => {
       await using bus = new BusService(app)
-      const chunks = [3, 2, 4, 2, 2].map((less) => 'x'.repeat(128 * 1024 - less))
+      const chunks = [3, 2, 1, 4, 2, 2].map((less) => 'x'.repeat(128 * 1024 - less))
+      chunks.push('😀"'.repeat(200_000), 'x'.repeat(2 * 1024 * 1024 - 2), 'small')
       const late = await bus.live<unknown>('a').produce({}, ({ write }) => {
         for (const chunk of chunks) write(chunk)
-        expect(() => write(`${chunks[1]}x`)).toThrow('the limit is 131072')
+        expect(() => write(`${chunks[7]}x`)).toThrow('the limit is 2097152')
         expect(() => write(undefined)).toThrow('a JSON value')
         return write
       })

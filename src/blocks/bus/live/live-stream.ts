@@ -1,17 +1,22 @@
+import { createHash } from 'node:crypto'
 import type { ServerResponse } from 'node:http'
 import { eachWithAnySignal } from '../../../core/base/any-signal.ts'
+import { prefixRange } from '../../../core/base/bytes.ts'
 import { putJson, readKeys, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
-import { keySegment, leaseTtlMs, randomId, shortText } from '../../../core/block/names.ts'
+import { checkedName, keySegment, leaseTtlMs, randomId, shortText } from '../../../core/block/names.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { fencesOf, writeTxn } from '../../../core/contracts/fenced-txn.ts'
-import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import { assertKnownOptions, warnOfUnknownOptions } from '../../../core/contracts/known-options.ts'
+import { oneOf } from '../../../core/contracts/one-of.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
-import { liveHeadsPrefix } from '../bus-keys.ts'
-import { LiveFollower, olderChunks } from './live-follower.ts'
+import { liveHeadsPrefix, livePagesPrefix } from '../bus-keys.ts'
+import { LiveFollower } from './live-follower.ts'
+import type { Attempt } from './live-opening.ts'
+import { allChunks } from './live-pages.ts'
 import type { LiveParts } from './live-parts.ts'
-import { cursorOf, endId, eventId, type Head } from './live-records.ts'
+import { belongsTo, cursorOf, endId, eventId, type Head, type Index, indexKey } from './live-records.ts'
 import { sendSse, sendToSocket, sseResponse } from './live-transports.ts'
 import type {
   LiveEndOptions,
@@ -22,10 +27,12 @@ import type {
   LiveOwner,
   LiveProduceOptions,
   LiveRequest,
+  LiveResponseOptions,
   LiveSnapshot,
   LiveSocket,
 } from './live-types.ts'
 import { LiveWriter } from './live-writer.ts'
+import { UiMessageEncoder } from './ui-message-encoder.ts'
 
 /** The output of one piece of work, such as a model's answer. Any process can follow it while it is written. */
 export class LiveStream<Chunk = string> {
@@ -47,6 +54,7 @@ export class LiveStream<Chunk = string> {
   /**
    * Runs `work` as a new attempt, and returns its result once all chunks are stored. It replaces and fences any
    * earlier attempt, whose followers get `reset`. If `work` throws, the stream stays open for a retry.
+   * With `append`, it continues the stream instead, and fails if that has ended.
    * `owner` is the job, the actor's `self` or the step's context; pass `{}` for work that has no owner.
    * @throws The error of `work`, or `stale-token` if this attempt was replaced or the stream was ended meanwhile.
    *
@@ -69,10 +77,13 @@ export class LiveStream<Chunk = string> {
     if (owner.fence !== undefined) fencesOf([owner.fence])
     else if (owner.token !== undefined) wholeNumber('owner.token', owner.token, 0, Number.MAX_SAFE_INTEGER)
     if (typeof work !== 'function') throw invalidArgument('work', work, 'a function')
-    assertKnownOptions(options, ['end'])
-    const { end = true } = options
+    assertKnownOptions(options, ['end', 'append'])
+    const { end = true, append = false } = options
     if (typeof end !== 'boolean') throw invalidArgument('end', end, 'true or false')
-    return await new LiveWriter(this.#parts, this.#key, owner, this.#retentionMs).run(work, end)
+    const part = append === false ? undefined : this.#partOf(owner, append)
+    const ends = end && (part === undefined || options.end !== undefined)
+    const attempt = { key: this.#key, owner, retentionMs: this.#retentionMs, ends, part }
+    return await new LiveWriter(this.#parts, attempt).run(work)
   }
 
   /**
@@ -104,6 +115,27 @@ export class LiveStream<Chunk = string> {
     }
   }
 
+  /**
+   * Deletes the chunks of all attempts, and ends the stream with the error `erased`. Only its name remains until
+   * the retention has passed, so that nothing can append to it. Does nothing if there is no such stream.
+   */
+  async erase(options: CallOptions = {}): Promise<void> {
+    assertKnownOptions(options, ['signal', 'timeoutMs'])
+    const [{ store, world, closing }, key] = [this.#parts, this.#key]
+    closing.throwIfAborted()
+    const [stored] = await readKeys(store, [key], options)
+    if (stored === undefined) return
+    const { id: former, attempt, token } = recordIn<Head>(stored)
+    const id = randomId(world)
+    const head: Head = { id, attempt, token, state: 'ended', start: 0, chunks: [], error: 'erased' }
+    const then = [
+      putJson(key, head, stored.lease),
+      putJson(indexKey(id), { former, parts: [] }, stored.lease),
+    ]
+    const { succeeded } = await store.txn({ compare: belongsTo(key, former), then }, options)
+    await (succeeded ? this.#deletePages(former, options) : this.erase(options))
+  }
+
   /** Returns the content stored so far, or `undefined` if the stream has not started or has expired. */
   async read(options: CallOptions = {}): Promise<LiveSnapshot<Chunk> | undefined> {
     assertKnownOptions(options, ['signal', 'timeoutMs'])
@@ -112,13 +144,8 @@ export class LiveStream<Chunk = string> {
     const [stored] = await readKeys(store, [this.#key], options)
     if (stored === undefined) return undefined
     const head = recordIn<Head>(stored)
-    let older: unknown[] = []
-    while (older.length < head.start) {
-      const more = await olderChunks(store, head, older.length, options)
-      if (more.length === 0) return undefined
-      older = older.concat(more)
-    }
-    const chunks = older.concat(head.chunks) as Chunk[]
+    const chunks = (await allChunks(store, head, options)) as Chunk[] | undefined
+    if (chunks === undefined) return undefined
     const { id, state, attempt, error } = head
     return { state, attempt, chunks, error, id: eventId(id, chunks.length) }
   }
@@ -162,19 +189,19 @@ export class LiveStream<Chunk = string> {
    * createServer((request, response) => void althing.bus.live('answer/42').sse(request, response))
    * ```
    */
-  async sse(request: LiveRequest, response: ServerResponse): Promise<void> {
+  async sse(request: LiveRequest, response: ServerResponse, options?: LiveResponseOptions): Promise<void> {
     if (typeof response?.writeHead !== 'function')
       throw invalidArgument(
         'response',
         typeof response,
         'a Node.js response; in Fastify and Hono, use response()',
       )
-    await sendSse(this.#parts, this.#key, checked(request), response)
+    await sendSse(this.#parts, this.#key, checked(request), response, this.#encoderOf(options))
   }
 
   /** Like {@link sse}, but returns a Fetch API `Response` for Fastify and Hono. */
-  response(request: LiveRequest): Response {
-    return sseResponse(this.#parts, this.#key, checked(request))
+  response(request: LiveRequest, options?: LiveResponseOptions): Response {
+    return sseResponse(this.#parts, this.#key, checked(request), this.#encoderOf(options))
   }
 
   /**
@@ -185,6 +212,38 @@ export class LiveStream<Chunk = string> {
     if (typeof socket?.ping !== 'function')
       throw invalidArgument('socket', typeof socket, 'a WebSocket of the ws package, such as ws.raw in Hono')
     await sendToSocket(this.#parts, this.#key, checked(request), socket)
+  }
+
+  /** A step is known by its key, and a job by its id. The calls within one of their attempts add up. */
+  #partOf(
+    owner: LiveOwner & { key?: unknown; id?: unknown; attempt?: unknown },
+    append: unknown,
+  ): Attempt['part'] {
+    const digest = (text: string): string =>
+      createHash('sha256').update(text).digest('base64url').slice(0, 16)
+    if (typeof append === 'string')
+      return { name: digest(checkedName('append', append)), run: randomId(this.#parts.world) }
+    if (append !== true) throw invalidArgument('append', append, 'true, false or the name of the part')
+    const { fence, token, attempt } = owner
+    const name = fence === undefined ? owner.key : owner.id
+    if (typeof name !== 'string' || typeof attempt !== 'number') return { name: '', run: '' }
+    return { name: digest(name), run: `${fence?.token ?? token}.${attempt}` }
+  }
+
+  /** A route handler that was bound to `sse` gets the framework's `next` in place of options. */
+  #encoderOf(options: LiveResponseOptions | undefined): UiMessageEncoder | undefined {
+    if (typeof options === 'object') warnOfUnknownOptions(options, ['format'])
+    const format = oneOf('format', options?.format ?? 'events', ['events', 'ai'])
+    return format === 'ai' ? new UiMessageEncoder(this.name) : undefined
+  }
+
+  /** Oldest first, so that a repeat finds the rest. */
+  async #deletePages(id: string, options: CallOptions): Promise<void> {
+    const { store } = this.#parts
+    const [index] = await readKeys(store, [indexKey(id)], options)
+    const former = index && recordIn<Index>(index).former
+    if (former !== undefined) await this.#deletePages(former, options)
+    await store.txn({ then: [{ op: 'delete', ...prefixRange(`${livePagesPrefix}${id}/`) }] }, options)
   }
 }
 

@@ -1,4 +1,4 @@
-// Sends a stream's events to a browser. On every transport, one message is one event as JSON.
+// Sends a stream's events to a browser. Without an encoder, one message is one event as JSON.
 import type { ServerResponse } from 'node:http'
 import { LinkedSignal } from '../../../core/base/any-signal.ts'
 import { detached } from '../../../core/base/async-context.ts'
@@ -12,10 +12,12 @@ import { LiveFollower } from './live-follower.ts'
 import type { LiveParts } from './live-parts.ts'
 import { type Cursor, cursorOf, endId } from './live-records.ts'
 import type { LiveEvent, LiveRequest, LiveSocket } from './live-types.ts'
+import type { UiMessageEncoder } from './ui-message-encoder.ts'
 
 type Events = readonly LiveEvent<unknown>[]
 
 interface Client {
+  readonly encoder?: UiMessageEncoder | undefined
   /** Returns a promise if the client must catch up before it gets more. */
   send(events: Events): Promise<void> | undefined
   heartbeat(): void
@@ -34,6 +36,8 @@ const sseHeaders = {
   'cache-control': 'no-store, no-transform',
   'x-accel-buffering': 'no',
 }
+const uiHeaders = { ...sseHeaders, 'x-vercel-ai-ui-message-stream': 'v1' }
+const fromStart: Start = { status: 200, cursor: undefined }
 const ssePreamble = 'retry: 500\n\n'
 const sseHeartbeat = ':\n\n'
 
@@ -42,8 +46,9 @@ export async function sendSse(
   key: string,
   request: LiveRequest,
   response: ServerResponse,
+  encoder?: UiMessageEncoder,
 ): Promise<void> {
-  const start = startOf(request)
+  const start = encoder ? fromStart : startOf(request)
   // The request's deadline may have answered it already.
   if (response.headersSent || response.writableEnded) return
   if (start.status !== 200) {
@@ -51,21 +56,29 @@ export async function sendSse(
     response.end(start.body)
     return
   }
-  response.writeHead(200, sseHeaders)
+  response.writeHead(200, encoder ? uiHeaders : sseHeaders)
   const write = (text: string): boolean => response.writableEnded || response.write(text)
   let onDrain: (() => void) | undefined
   response.on('drain', () => onDrain?.())
   write(ssePreamble)
   await serve(parts, key, start.cursor, {
-    send: (events) => (write(sseText(events)) ? undefined : new Promise((resolve) => (onDrain = resolve))),
+    encoder,
+    send: (events) =>
+      write(sseText(events, encoder)) ? undefined : new Promise((resolve) => (onDrain = resolve)),
     heartbeat: () => write(sseHeartbeat),
     onGone: (listener) => (response.closed ? listener() : response.once('close', listener)),
   })
+  if (encoder) write(encoder.close())
   response.end()
 }
 
-export function sseResponse(parts: LiveParts, key: string, request: LiveRequest): Response {
-  const start = startOf(request)
+export function sseResponse(
+  parts: LiveParts,
+  key: string,
+  request: LiveRequest,
+  encoder?: UiMessageEncoder,
+): Response {
+  const start = encoder ? fromStart : startOf(request)
   if (start.status !== 200) return new Response(start.body, start)
   let onPull: (() => void) | undefined
   let onCancel: (() => void) | undefined
@@ -74,13 +87,15 @@ export function sseResponse(parts: LiveParts, key: string, request: LiveRequest)
     const write = (text: string): void => (isCancelled ? undefined : body.enqueue(bytesFromText(text)))
     write(ssePreamble)
     await serve(parts, key, start.cursor, {
+      encoder,
       send(events) {
-        write(sseText(events))
+        write(sseText(events, encoder))
         return body.desiredSize === 0 ? undefined : new Promise((resolve) => (onPull = resolve))
       },
       heartbeat: () => write(sseHeartbeat),
       onGone: (listener) => (onCancel = listener),
     })
+    if (encoder) write(encoder.close())
     if (!isCancelled) body.close()
   }
   const body = new ReadableStream<Uint8Array>(
@@ -94,7 +109,7 @@ export function sseResponse(parts: LiveParts, key: string, request: LiveRequest)
     },
     { highWaterMark: 0 },
   )
-  return new Response(body, { headers: { ...sseHeaders } })
+  return new Response(body, { headers: { ...(encoder ? uiHeaders : sseHeaders) } })
 }
 
 export async function sendToSocket(
@@ -129,7 +144,7 @@ function serve(parts: LiveParts, key: string, cursor: Cursor | undefined, client
       client.onGone(() => over.abort())
       for await (const events of new LiveFollower(parts, key, cursor, over.signal).batches()) {
         const sent = client.send(events)
-        if (events.at(-1)?.type === 'end') return true
+        if (events.at(-1)?.type === 'end' || client.encoder?.isOver === true) return true
         if (sent !== undefined) await untilAborted(sent, over.signal)
       }
     } catch (error) {
@@ -165,6 +180,7 @@ function jsonOf(event: LiveEvent<unknown>): string {
   return valueJson('event', event, 'shared')
 }
 
-function sseText(events: Events): string {
+function sseText(events: Events, encoder: UiMessageEncoder | undefined): string {
+  if (encoder) return events.map((event) => encoder.encode(event)).join('')
   return events.map((event) => `id: ${event.id}\ndata: ${jsonOf(event)}\n\n`).join('')
 }

@@ -30,8 +30,25 @@ export interface LiveOwner {
 
 /** Options for `LiveStream.produce`. */
 export interface LiveProduceOptions {
-  /** Ends the stream when the function returns. Pass `false` to call `end` after your commit. Default true. */
+  /**
+   * Ends the stream when the function returns. Pass `false` to call `end` after your commit. Default true,
+   * but false with `append`.
+   */
   readonly end?: boolean
+  /**
+   * Continues the stream with a new part. A repeated step or job replaces only its own part. Other owners, such
+   * as actor methods, pass a name for the part; with `true` they replace only an unfinished one. Default false.
+   */
+  readonly append?: boolean | string
+}
+
+/** Options for `LiveStream.sse` and `LiveStream.response`. */
+export interface LiveResponseOptions {
+  /**
+   * `'ai'` sends the chunks as a UI message stream for the `ai` package's `useChat`, always from the start.
+   * Default `'events'`.
+   */
+  readonly format?: 'events' | 'ai'
 }
 
 /** Writes the chunks of one attempt. It is valid until the function passed to `produce` returns. */
@@ -40,7 +57,7 @@ export interface LiveOutput<Chunk = string> {
   readonly signal: AbortSignal
   /**
    * Appends a JSON value. Chunks are stored in batches in the background, so there is nothing to await.
-   * @throws `too-large` beyond 128 KiB per chunk or 16 MiB per attempt, or the reason of `signal` once it fired.
+   * @throws `too-large` beyond 2 MiB per chunk or 16 MiB in all, or the reason of `signal` once it fired.
    */
   write(this: void, chunk: Chunk): void
   /** Resolves once all chunks written so far are stored. Rejects with the reason of `signal`. */
@@ -67,7 +84,7 @@ export type LiveEvent<Chunk = string> =
   | { readonly type: 'chunk'; readonly id: string; readonly data: Chunk }
   /** The attempt threw an error. Another attempt may follow. */
   | { readonly type: 'interrupted'; readonly id: string }
-  /** A new attempt has started. Discard all chunks received so far. */
+  /** A new attempt has started. Discard all chunks received so far; parts that are kept come again. */
   | { readonly type: 'reset'; readonly id: string; readonly attempt: number }
   /** The last event. `error` is the text passed to `end`, or `'expired'` if the retention has passed. */
   | { readonly type: 'end'; readonly id: string; readonly error?: string }
@@ -78,7 +95,7 @@ export interface LiveSnapshot<Chunk = string> {
   readonly state: 'open' | 'interrupted' | 'ended'
   /** The number of attempts that have started. */
   readonly attempt: number
-  /** The chunks of the current attempt. */
+  /** The chunks of the current attempt, after those of the parts that it continues. */
   readonly chunks: readonly Chunk[]
   /** The text passed to `end`, if the work failed. */
   readonly error: string | undefined

@@ -1,10 +1,10 @@
 import { LinkedSignal } from '../../../core/base/any-signal.ts'
 import { detached } from '../../../core/base/async-context.ts'
 import type { Addressee } from '../../../core/block/addressed-watch.ts'
-import { fenceCompare, fencedTxn } from '../../../core/block/fencing.ts'
+import { fenceCompare } from '../../../core/block/fencing.ts'
 import { insist } from '../../../core/block/insist.ts'
-import { isAbsent, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
-import { randomId } from '../../../core/block/names.ts'
+import { writtenAt } from '../../../core/block/key-operations.ts'
+import { withTurn } from '../../../core/block/with-turn.ts'
 import {
   type AlthingError,
   invalidArgument,
@@ -14,13 +14,15 @@ import {
 import { every } from '../../../core/contracts/every.ts'
 import type { Compare, Operation } from '../../../core/contracts/store.ts'
 import { valueJson } from '../../../core/contracts/values.ts'
-import { settledWithin, untilAborted } from '../../../core/contracts/waiting.ts'
+import { settledWithin, untilAborted, untilFired } from '../../../core/contracts/waiting.ts'
 import type { Timer } from '../../../core/contracts/world.ts'
+import { type Attempt, LiveOpening } from './live-opening.ts'
+import { maxInlineBytes, pageWrites } from './live-pages.ts'
 import type { LiveParts } from './live-parts.ts'
-import { belongsTo, type Head, pageKey, withChunks } from './live-records.ts'
-import type { LiveOutput, LiveOwner } from './live-types.ts'
+import { expired, type Head, pageKey, superseded, withChunks } from './live-records.ts'
+import type { LiveOutput } from './live-types.ts'
 
-const maxChunkBytes = 128 * 1024
+const maxChunkBytes = 2 * 1024 * 1024
 const maxAttemptBytes = 16 * 1024 * 1024
 /** Every write repeats the head's chunks, so pages start small. They grow to keep an attempt below 3,000 keys. */
 const pageBytes = { first: 512, growth: 4 }
@@ -33,8 +35,7 @@ const silenceMs = 400
 export class LiveWriter {
   readonly #parts: LiveParts
   readonly #key: string
-  readonly #owner: LiveOwner
-  readonly #retentionMs: number
+  readonly #attempt: Attempt
   /** Nothing more is stored. */
   readonly #stopped: LinkedSignal
   /** Nothing more is accepted. */
@@ -57,27 +58,26 @@ export class LiveWriter {
     missed: () => void this.#checkHead(),
   }
 
-  constructor(parts: LiveParts, key: string, owner: LiveOwner, retentionMs: number) {
+  constructor(parts: LiveParts, attempt: Attempt) {
+    const { key, owner } = attempt
     this.#parts = parts
     this.#key = key
-    this.#owner = owner
-    this.#retentionMs = retentionMs
+    this.#attempt = attempt
     this.#stopped = new LinkedSignal([parts.closing])
     this.#aborted = new LinkedSignal([this.#stopped.signal, ...new Set([owner.signal, owner.lost])])
   }
 
-  async run<Result>(work: (output: LiveOutput<unknown>) => Result, ends: boolean): Promise<Awaited<Result>> {
+  async run<Result>(work: (output: LiveOutput<unknown>) => Result): Promise<Awaited<Result>> {
     const { world } = this.#parts
     const { signal } = this.#aborted
     let renewals: Timer | undefined
     try {
-      const id = randomId(world)
-      await this.#unlessAborted(detached(() => insist(world, signal, () => this.#open(id))))
-      renewals = detached(() => every(world.timers, this.#retentionMs / 3, () => this.#renew()))
+      const ttlMs = await this.#unlessAborted(detached(() => this.#open()))
+      renewals = detached(() => every(world.timers, ttlMs / 3, () => this.#renew()))
       detached(() => this.#watchWhenSilent())
       const result = await work({ signal, write: (chunk) => this.#write(chunk), flush: () => this.#flush() })
       signal.throwIfAborted()
-      await this.#unlessAborted(this.#finish(ends ? 'ended' : 'open'))
+      await this.#unlessAborted(this.#finish(this.#attempt.ends ? 'ended' : 'open'))
       this.#aborted.release()
       return result
     } catch (error) {
@@ -93,43 +93,36 @@ export class LiveWriter {
     }
   }
 
-  async #open(id: string): Promise<void> {
-    const { store, reads, writes } = this.#parts
+  /** Returns the TTL of the stream's lease. */
+  async #open(): Promise<number> {
     const { signal } = this.#aborted
-    const key = this.#key
-    const { lease } = await store.grantLease({ ttlMs: this.#retentionMs }, { signal })
-    const { fence } = this.#owner
-    const token = fence === undefined ? this.#owner.token : undefined
-    for (;;) {
-      const [stored] = await reads.read([key])
-      // Attempts in one process share a token. The earlier one's signal fires before the later one starts.
-      signal.throwIfAborted()
-      const former = stored && recordIn<Head>(stored)
-      if (stored !== undefined && former?.id === id) {
-        // An earlier try was applied although its reply was lost.
-        this.#revision = stored.modRevision
-        this.#lease = stored.lease
-        return
-      }
-      if (token !== undefined && token < (former?.token ?? 0)) throw superseded()
-      const attempt = (former?.attempt ?? 0) + 1
-      this.#head = { id, attempt, token: token ?? 0, state: 'open', start: 0 }
-      const revision = await writes.write({
-        compare: [...(former === undefined ? [isAbsent(key)] : belongsTo(key, former.id)), ...this.#fence()],
-        then: [{ op: 'put', key, value: withChunks(this.#head, []), lease }],
+    if (this.#attempt.part !== undefined) await this.#takeTurn()
+    const opening = new LiveOpening(this.#parts, this.#attempt, signal)
+    const opened = await insist(this.#parts.world, signal, () => opening.open())
+    this.#head = opened.head
+    this.#revision = opened.revision
+    this.#lease = opened.lease
+    this.#tail = opened.tail
+    this.#tailBytes = Buffer.byteLength(opened.tail.join())
+    this.#totalBytes = opened.bytes
+    // The size that pages have reached after so many bytes.
+    this.#pageBytes = Math.sqrt(pageBytes.first ** 2 + 2 * pageBytes.growth * opened.bytes)
+    return opened.ttlMs
+  }
+
+  /** Parallel steps would otherwise replace each other's unfinished parts. */
+  #takeTurn(): Promise<void> {
+    return new Promise((resolve) => {
+      void withTurn(this.#parts, (turn) => {
+        resolve(turn(this.#key))
+        return Promise.race([untilFired(this.#stopped.signal), untilFired(this.#aborted.signal)])
       })
-      if (revision !== undefined) {
-        this.#revision = revision
-        this.#lease = lease
-        return
-      }
-      // Throws if the fence was the condition that failed.
-      if (fence !== undefined) await fencedTxn(store, fence, {}, { signal })
-    }
+    })
   }
 
   #fence(): Compare[] {
-    return this.#owner.fence === undefined ? [] : [fenceCompare(this.#owner.fence)]
+    const { fence } = this.#attempt.owner
+    return fence === undefined ? [] : [fenceCompare(fence)]
   }
 
   #write(chunk: unknown): void {
@@ -157,12 +150,16 @@ export class LiveWriter {
     await Promise.all([this.#saving, detached(() => this.#renew())])
   }
 
-  #unlessAborted(promise: Promise<void>): Promise<void> {
+  #unlessAborted<T>(promise: Promise<T>): Promise<T> {
     return untilAborted(promise, this.#aborted.signal, ({ reason }) => reason)
   }
 
   #hasChanges(): boolean {
-    return this.#pending.length > 0 || this.#head.state !== this.#wantedState
+    return this.#pending.length > 0 || this.#head.state !== this.#wantedState || this.#completesPart
+  }
+
+  get #completesPart(): boolean {
+    return this.#hasReturned && this.#head.writer !== undefined
   }
 
   #startSaving(): void {
@@ -208,9 +205,12 @@ export class LiveWriter {
     const { signal } = this.#stopped
     signal.throwIfAborted()
     const key = this.#key
-    const page = this.#tailBytes >= this.#pageBytes ? [this.#sealPage()] : []
+    const isLarge = Buffer.byteLength(this.#pending[0] ?? '') > maxInlineBytes
+    const page = this.#tailBytes >= (isLarge ? 1 : this.#pageBytes) ? [this.#sealPage()] : []
+    if (isLarge) await this.#saveLargeChunk()
     this.#fillTail()
-    if (this.#pending.length === 0) this.#head = { ...this.#head, state: this.#wantedState }
+    if (this.#pending.length === 0 && this.#hasReturned)
+      this.#head = { ...this.#head, state: this.#wantedState, writer: undefined, bytes: this.#totalBytes }
     const value = withChunks(this.#head, this.#tail)
     const compare = [writtenAt(key, this.#revision), ...(this.#head.state === 'ended' ? this.#fence() : [])]
     const then: Operation[] = [{ op: 'put', key, value, lease: this.#lease }, ...page]
@@ -222,6 +222,16 @@ export class LiveWriter {
       if (stored !== undefined && Buffer.compare(stored.value, value) === 0) return stored.modRevision
       throw stored === undefined ? expired() : superseded()
     })
+  }
+
+  /** Followers see it with the next write of the head. If a piece is refused, so is that write. */
+  async #saveLargeChunk(): Promise<void> {
+    const { world, writes } = this.#parts
+    const { id, start } = this.#head
+    const compare = [writtenAt(this.#key, this.#revision)]
+    for (const piece of pageWrites(id, start, this.#pending.splice(0, 1), this.#lease))
+      await insist(world, this.#stopped.signal, () => writes.write({ compare, then: [piece] }))
+    this.#head = { ...this.#head, start: start + 1 }
   }
 
   #sealPage(): Operation {
@@ -237,9 +247,10 @@ export class LiveWriter {
   #fillTail(): void {
     let count = 0
     for (const text of this.#pending) {
-      if (this.#tailBytes >= maxChunkBytes) break
+      const bytes = Buffer.byteLength(text)
+      if (this.#tailBytes >= maxInlineBytes || bytes > maxInlineBytes) break
       this.#tail.push(text)
-      this.#tailBytes += Buffer.byteLength(text) + 1
+      this.#tailBytes += bytes + 1
       count += 1
     }
     this.#pending.splice(0, count)
@@ -256,20 +267,6 @@ export class LiveWriter {
   #stop(error: unknown): void {
     this.#stopped.abort(isAlthingError(error, 'lease-not-found') ? expired() : error)
   }
-}
-
-function superseded(): AlthingError {
-  return refusal(
-    'stale-token',
-    'this attempt no longer owns the live stream: it was replaced or ended, for example by a retry of the same job',
-  )
-}
-
-function expired(): AlthingError {
-  return refusal(
-    'lost',
-    'the live stream expired because this process could not renew it within its retention',
-  )
 }
 
 function finished(): AlthingError {

@@ -41,6 +41,7 @@ class LiveWorkload extends Workload {
       const rival = user.random.chance(0.2) ? this.#produce(user, bus, name) : undefined
       await Promise.all([
         rival,
+        user.random.chance(0.3) ? this.#append(user, bus) : undefined,
         this.#produce(user, bus, name),
         this.#serve(user, bus),
         this.#serve(user, bus),
@@ -75,6 +76,27 @@ class LiveWorkload extends Workload {
       if (isAlthingError(error, 'stale-token')) this.counts.fenced = this.#refused.push({ name, token })
       else if (!(error instanceof RangeError) && !isAlthingError(error, 'lost')) throw error
     }
+  }
+
+  /** Steps in order, some of them repeated. The stream must end with the last attempt of each. */
+  async #append(user: User, bus: BusService): Promise<void> {
+    const live = bus.live(`parts${++this.#tokens}`, { retention })
+    const wanted = new Map<string, string>()
+    try {
+      for (let attempt = 1; attempt <= 4; attempt++) {
+        const [append, text] = [user.random.pick(['a', 'b', 'c']), `${attempt}`.repeat(400)]
+        await live.produce({}, ({ write }) => write(text), { append })
+        wanted.delete(append)
+        wanted.set(append, text)
+      }
+    } catch (error) {
+      if (isAlthingError(error, 'stale-token'))
+        user.observations.violated('live-rules', `${live.name} refused its only producer`)
+      else if (!isAlthingError(error, 'lost')) throw error
+    }
+    const found = await insisted(user, () => live.read())
+    if (found?.attempt === 4 && found.chunks.join() !== [...wanted.values()].join())
+      user.observations.violated('live-rules', `${live.name} has lost or repeated a part`)
   }
 
   async #serve(user: User, bus: BusService): Promise<void> {

@@ -1,0 +1,155 @@
+// Starts an attempt. To append, it continues the stream's pages. To replace chunks, it takes a new id, and copies the rest.
+import { fenceCompare, fencedTxn } from '../../../core/block/fencing.ts'
+import { putJson, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
+import { randomId } from '../../../core/block/names.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import type { KeyValue, LeaseGrant, Operation } from '../../../core/contracts/store.ts'
+import { valueJson } from '../../../core/contracts/values.ts'
+import { allChunks, pageWrites } from './live-pages.ts'
+import type { LiveParts } from './live-parts.ts'
+import {
+  belongsTo,
+  expired,
+  type Head,
+  type Index,
+  indexKey,
+  onlyGrew,
+  type Part,
+  superseded,
+  withChunks,
+} from './live-records.ts'
+import type { LiveOwner } from './live-types.ts'
+
+export interface Attempt {
+  readonly key: string
+  readonly owner: LiveOwner
+  readonly retentionMs: number
+  readonly ends: boolean
+  /** Set if it appends. */
+  readonly part: Pick<Part, 'name' | 'run'> | undefined
+}
+
+/** What an attempt starts with. */
+interface Base extends Pick<LeaseGrant, 'lease' | 'ttlMs'> {
+  readonly id: string
+  readonly start: number
+  readonly tail: string[]
+  readonly bytes: number
+  readonly index: Index
+}
+
+export interface Opened extends Base {
+  readonly head: Omit<Head, 'chunks'>
+  readonly revision: number
+}
+
+const maxParts = 2_000
+
+export class LiveOpening {
+  readonly #parts: LiveParts
+  readonly #attempt: Attempt
+  readonly #signal: AbortSignal
+  /** By the `writer` of their head, or else by its id. */
+  readonly #sent = new Map<string, Omit<Opened, 'revision'>>()
+
+  constructor(parts: LiveParts, attempt: Attempt, signal: AbortSignal) {
+    this.#parts = parts
+    this.#attempt = attempt
+    this.#signal = signal
+  }
+
+  /** Safe to repeat after an unknown outcome. */
+  async open(): Promise<Opened> {
+    const { store, reads } = this.#parts
+    const [{ key, owner }, signal] = [this.#attempt, this.#signal]
+    for (;;) {
+      const [stored] = await reads.read([key])
+      const opened = await this.#follow(stored)
+      if (opened !== undefined) return opened
+      // Throws if the fence was the condition that failed.
+      if (owner.fence !== undefined) await fencedTxn(store, owner.fence, {}, { signal })
+    }
+  }
+
+  get #token(): number | undefined {
+    const { fence, token } = this.#attempt.owner
+    return fence === undefined ? token : undefined
+  }
+
+  /** `undefined` if the head has changed. */
+  async #follow(stored: KeyValue | undefined): Promise<Opened | undefined> {
+    const [{ key, owner, part }, token] = [this.#attempt, this.#token]
+    const former = stored && recordIn<Head>(stored)
+    // An earlier try may have been applied although its reply was lost.
+    const applied = former && this.#sent.get(former.writer ?? former.id)
+    if (applied && former.state === 'ended') throw superseded()
+    if (applied && stored) return { ...applied, revision: stored.modRevision }
+    if (part === undefined && token !== undefined && token < (former?.token ?? 0)) throw superseded()
+    const base =
+      part && stored
+        ? await this.#keptOf(stored, part)
+        : await this.#copy([], { former: former?.id, parts: [] })
+    const { id, start, tail, lease, index } = base
+    const [attempt, writer] = [(former?.attempt ?? 0) + 1, part && randomId(this.#parts.world)]
+    const head = { id, attempt, token: token ?? 0, state: 'open', writer, start } as const
+    if (part && index.parts.push({ ...part, token: head.token, start: start + tail.length }) > maxParts)
+      throw refusal('too-large', `a live stream has at most ${maxParts} parts`, {
+        field: 'append',
+        limit: maxParts,
+      })
+    const then: Operation[] = [{ op: 'put', key, value: withChunks(head, tail), lease }]
+    if (part ?? former) then.push(putJson(indexKey(id), index, lease))
+    const compare = owner.fence === undefined ? [] : [fenceCompare(owner.fence)]
+    if (former === undefined || id === former.id) compare.push(writtenAt(key, stored?.modRevision ?? 0))
+    else compare.push(...(part ? onlyGrew(key, former) : belongsTo(key, former.id)))
+    // Attempts in one process share a token. The earlier one's signal fires before the later one starts.
+    this.#signal.throwIfAborted()
+    this.#sent.set(writer ?? id, { ...base, head })
+    const revision = await this.#parts.writes.write({ compare, then })
+    return revision === undefined ? undefined : { ...base, head, revision }
+  }
+
+  /** Keeps every part, except an unfinished one and those of this work's earlier attempts. */
+  async #keptOf(stored: KeyValue, { name, run }: Pick<Part, 'name' | 'run'>): Promise<Base> {
+    const [{ store, reads }, signal] = [this.#parts, this.#signal]
+    const former = recordIn<Head>(stored)
+    const [found] = await reads.read([indexKey(former.id)])
+    const index: Index = found ? recordIn(found) : { parts: [] }
+    const last = index.parts.at(-1)
+    const repeatsEnd = this.#attempt.ends && last?.name === name && former.error === undefined
+    if (former.state === 'ended' && !repeatsEnd) throw superseded()
+    if (index.parts.some((each) => each.name === name && each.token > (this.#token ?? Infinity)))
+      throw superseded()
+    const isFinished = former.writer === undefined && former.state === 'open'
+    const isReplaced = (each: Part): boolean =>
+      (each.name === name && each.run !== run) || (each === last && !isFinished)
+    if (!index.parts.some(isReplaced)) {
+      const { ttlMs } = await store.keepLeaseAlive(stored.lease, { signal })
+      const { id, start, chunks, bytes = 0 } = former
+      return { id, start, tail: chunks.map(textOf), bytes, index, lease: stored.lease, ttlMs }
+    }
+    const chunks = await allChunks(store, former, { signal })
+    if (chunks === undefined) throw expired()
+    let kept = chunks.slice(0, index.parts[0]?.start)
+    const parts: Part[] = []
+    for (const [at, each] of index.parts.entries()) {
+      // The unfinished part of other work keeps its entry, whose token still fences that work.
+      if (each.name !== name || !isReplaced(each)) parts.push({ ...each, start: kept.length })
+      if (!isReplaced(each)) kept = kept.concat(chunks.slice(each.start, index.parts[at + 1]?.start))
+    }
+    return await this.#copy(kept.map(textOf), { former: former.id, parts })
+  }
+
+  async #copy(texts: readonly string[], index: Index): Promise<Base> {
+    const [{ store, world }, signal] = [this.#parts, this.#signal]
+    const id = randomId(world)
+    const { lease, ttlMs } = await store.grantLease({ ttlMs: this.#attempt.retentionMs }, { signal })
+    for (const page of pageWrites(id, 0, texts, lease)) await store.txn({ then: [page] }, { signal })
+    const bytes = texts.reduce((sum, text) => sum + Buffer.byteLength(text), 0)
+    return { id, start: texts.length, tail: [], bytes, index, lease, ttlMs }
+  }
+}
+
+function textOf(chunk: unknown): string {
+  return valueJson('chunk', chunk)
+}
