@@ -188,6 +188,7 @@ describe('an option that is `undefined` counts as not given, by', () => {
       expect(await actors.peek([], none('ActorPeekOptions'))).toEqual([])
       expect(await actors.peekIds('n', none('ActorPeekIdsOptions'))).toEqual([])
       expect(await actors.list(none('ActorPageOptions'))).toEqual([])
+      await actors.destroy('b', none('ActorDestroyOptions'))
       await actors.setHomes(['main'], none('ActorHomesOptions'))
     })
   })

@@ -6,6 +6,7 @@ import { detached } from '../core/base/async-context.ts'
 import type { Duration } from '../core/base/duration.ts'
 import { lateModule } from '../core/base/late-module.ts'
 import type { Blobs } from '../core/contracts/blobs.ts'
+import { invalidArgument } from '../core/contracts/errors.ts'
 import { durationArgument } from '../core/contracts/duration-argument.ts'
 import { warnOfUnknownOptions } from '../core/contracts/known-options.ts'
 import type { Store } from '../core/contracts/store.ts'
@@ -43,6 +44,12 @@ export interface OpenOptions extends EngineOptions {
    * `'30s'`.
    */
   readonly maxStall?: Duration
+  /**
+   * How long the store may be unreachable, up to an hour, without running jobs, workflow steps and actor methods
+   * being repeated. In return, the work of a crashed process waits for up to twice this time plus 5 seconds.
+   * `memory:` and `file:` have no outages, and ignore it. Default: a few seconds, depending on each block's `ttl`.
+   */
+  readonly maxOutage?: Duration
   /**
    * Guarantees that you choose to do without if the engine lacks them (see `store.capabilities`). By default,
    * a block that needs a missing guarantee refuses to start. Each one that you do without is logged as a
@@ -103,6 +110,7 @@ const optionNames = Object.keys({
   secret: true,
   tls: true,
   maxStall: true,
+  maxOutage: true,
   accept: true,
   configKeys: true,
   log: true,
@@ -149,6 +157,7 @@ export async function open(url: string, options: OpenOptions = {}): Promise<Alth
   const kind = engineKindOf(url)
   // Before anything is opened: what is open must be closed by someone.
   maxStallMsOf(options)
+  maxOutageMsOf(options)
   chosenCompatibility(options.compatibility)
   checkHomes(options.homes)
   warnOfUnknownOptions(options, optionNames)
@@ -259,7 +268,10 @@ export class Althing {
   constructor(
     raw: Store,
     given: World,
-    options: Pick<OpenOptions, 'maxStall' | 'accept' | 'configKeys' | 'compatibility' | 'homes'> &
+    options: Pick<
+      OpenOptions,
+      'maxStall' | 'maxOutage' | 'accept' | 'configKeys' | 'compatibility' | 'homes'
+    > &
       Observers & { pairedLog?: PairedLog; pairedBlobs?: PairedBlobs; url?: string } = {},
   ) {
     const { pairedLog, pairedBlobs } = options
@@ -270,7 +282,11 @@ export class Althing {
     this.#sentLogs = options.startLogs?.({ store: raw, world: given })
     this.logs = this.#sentLogs ?? ownLog(given.logger)
     const logging = this.#sentLogs === undefined ? given : { ...given, logger: this.#sentLogs }
-    const world = withCompatibility(logging, options)
+    const maxOutageMs = /^(memory|file):/i.test(options.url ?? '') ? undefined : maxOutageMsOf(options)
+    const world = withCompatibility(
+      maxOutageMs === undefined ? logging : { ...logging, maxOutageMs },
+      options,
+    )
     this.world = world
     this.store = new TypedStore(raw, plainCodec, world.clock, world.timers)
     this.#parts = {
@@ -427,6 +443,13 @@ export class Althing {
       ])
     }
   }
+}
+
+function maxOutageMsOf({ maxOutage }: OpenOptions): number | undefined {
+  if (maxOutage === undefined) return undefined
+  const ms = durationArgument('maxOutage', maxOutage, 1_000)
+  if (ms > 3_600_000) throw invalidArgument('maxOutage', maxOutage, 'at most 1h')
+  return ms
 }
 
 function maxStallMsOf({ maxStall }: OpenOptions): number | undefined {

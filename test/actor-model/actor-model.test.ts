@@ -10,9 +10,12 @@ test('all work of generated actor programs has exactly one outcome', async () =>
   for (let seed = 1; seed <= effort(200, 10_000); seed++) {
     const { program, ledger } = await runProgram({ openLocalStore, ActorService, Simulation }, seed)
     expect(ledger.violations, `npm run actor-model -- --programs 1 --seed ${seed}`).toEqual([])
+    if (program.outageAtMs !== undefined) seen.add('outage')
     for (const { type } of program.steps) seen.add(type)
     for (const { work, end } of ledger.runs) seen.add(`${work.via} ${end}`)
   }
   const ends = ['returned', 'threw', 'cancelled', 'timedOut'].flatMap((end) => [`call ${end}`, `tell ${end}`])
-  expect([...seen]).toEqual(expect.arrayContaining([...ends, 'timer threw', 'ask', 'move', 'kill', 'deploy']))
+  expect([...seen]).toEqual(
+    expect.arrayContaining([...ends, 'timer threw', 'ask', 'move', 'kill', 'deploy', 'outage']),
+  )
 })

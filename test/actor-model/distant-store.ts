@@ -1,3 +1,4 @@
+import { AlthingError } from '../../src/core/contracts/errors.ts'
 import type { Store } from '../../src/core/contracts/store.ts'
 import type { World } from '../../src/core/contracts/world.ts'
 
@@ -6,14 +7,18 @@ export function sleep({ timers }: World, ms: number): Promise<void> {
 }
 
 /** A process's view of a store in memory. It costs far less than a simulated cluster, and a killed process still hears nothing more. */
-export function distantStore(store: Store, world: World, onTxn: () => void): Store {
+export function distantStore(store: Store, world: World, onTxn: () => void, isAway = () => false): Store {
   const travel = () => sleep(world, 2 * world.random.float())
-  const send = async <T>(call: () => Promise<T>): Promise<T> => {
+  const reach = async (): Promise<void> => {
     await travel()
+    if (isAway()) throw new AlthingError('unavailable', 'the store is away', { outcome: 'unknown' })
+  }
+  const send = async <T>(call: () => Promise<T>): Promise<T> => {
+    await reach()
     try {
       return await call()
     } finally {
-      await travel()
+      await reach()
     }
   }
   return {

@@ -79,7 +79,7 @@ export class Ledger {
     const repeats = later.filter((each) => each.retry === retry)
     this.expect(end === 'returned' || effects.size === 0, 'a failed run changes nothing', work.name)
     if (this.killed.has(host)) return
-    this.expect(end !== 'lost', 'a deploy or a move cuts no method', work.name)
+    this.expect(end !== 'lost', 'a deploy, a move or an outage cuts no method', work.name)
     if (end === 'cancelled') this.expect(repeats.length === 0, 'cancelled work stays cancelled', work.name)
     const isQuickRead = end === 'returned' && work.ending === 'answer' && work.waitMs < 500
     const isRepeated = repeats.some((each) => each.token === token)

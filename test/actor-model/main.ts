@@ -14,7 +14,7 @@ const { values } = parseArgs({
 })
 const programs = wholeNumber('--programs', Number(values.programs), 1, 1e9)
 const first = wholeNumber('--seed', Number(values.seed), 0, 1e15)
-const build = {} as Build
+const build = { isEarlier: values.build !== '.' } as Build
 for (const entry of ['engines', 'blocks/actors', 'testing/world'])
   Object.assign(build, await import(pathToFileURL(resolve(values.build, `dist/src/${entry}/index.js`)).href))
 

@@ -28,9 +28,12 @@ export interface Program {
   readonly partitions: number
   readonly timeoutMs: number | undefined
   readonly retries: boolean
+  /** The store is away from this time on, for as long as `maxOutage` allows. */
+  readonly outageAtMs: number | undefined
   readonly steps: readonly (Action & { readonly atMs: number })[]
 }
 
+export const outageMs = 12_000
 export const actorIds = ['a', 'b', 'c']
 
 export class ProgramGenerator {
@@ -58,11 +61,14 @@ export class ProgramGenerator {
       ...action,
       atMs: random.pick(action.type === 'start' ? [0, 0, 30] : [0, 30, 100, 600]) + random.integer(0, 12),
     }))
+    const isCalm =
+      this.#timeoutMs === 600_000 && steps.every(({ type }) => type === 'start' || type === 'drop')
     return {
       partitions: random.pick([1, 2]),
       timeoutMs: this.#timeoutMs,
       retries: random.chance(0.5),
       steps: steps.sort((a, b) => a.atMs - b.atMs),
+      outageAtMs: isCalm ? random.pick([5, 20, 40, 300, 605]) : undefined,
     }
   }
 

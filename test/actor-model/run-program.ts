@@ -6,10 +6,12 @@ import type { SimulatedProcess, Simulation } from '../../src/testing/world/index
 import { distantStore, sleep } from './distant-store.ts'
 import { openWorkers } from './interpreter.ts'
 import { Ledger, type Reply, type Stop } from './ledger.ts'
-import { type Action, type Program, ProgramGenerator, type Work } from './program.ts'
+import { type Action, outageMs, type Program, ProgramGenerator, type Work } from './program.ts'
 
 /** The exports under test, from this checkout or from an earlier release. */
 export interface Build {
+  /** It has neither `erase` nor `maxOutage`. */
+  readonly isEarlier?: boolean
   openLocalStore(options: { readonly world: World }): Promise<Store>
   readonly ActorService: typeof ActorService
   readonly Simulation: typeof Simulation
@@ -64,6 +66,7 @@ class Scene {
   /** The hosts that are not stopping, oldest first. */
   readonly #machines: Machine[] = []
   readonly #onTxn = new Map<string, () => void>()
+  #isAway = false
 
   constructor(setting: Setting) {
     this.#setting = setting
@@ -73,18 +76,50 @@ class Scene {
   async play(): Promise<void> {
     const { program, ledger, world } = this.#setting
     await this.#join()
+    const outage = this.#outage()
     await Promise.all(program.steps.map((step) => sleep(world, step.atMs).then(() => this.#act(step))))
+    await outage
     while (await this.#hasBacklog()) await sleep(world, 300)
     for (const id of new Set(ledger.runs.map(({ work }) => work.actor)))
       ledger.lists.set(id, await this.#workers.call(id, 'done'))
     const letters = await this.#workers.deadLetters()
     ledger.deadLetters = letters.map(({ input }) => /w\d+/.exec(input)?.[0] ?? input)
+    if (this.#setting.build.isEarlier !== true) await this.#erase('a')
   }
 
-  #open(host: string, world: World): Workers {
+  async #outage(): Promise<void> {
+    const { build, program, world } = this.#setting
+    if (program.outageAtMs === undefined || build.isEarlier === true) return
+    await sleep(world, program.outageAtMs)
+    this.#isAway = true
+    await sleep(world, outageMs)
+    this.#isAway = false
+  }
+
+  /** Repeats every keyed call that has succeeded, at this host and at the next. */
+  async #erase(actor: string): Promise<void> {
+    const { program, ledger } = this.#setting
+    const resultOf = ({ name }: Work) => ledger.replies.get(name)?.at(-1)
+    const keyed = program.steps.flatMap((step) =>
+      step.type === 'start' && step.isKeyed && typeof resultOf(step.work) === 'number' ? [step.work] : [],
+    )
+    if (keyed.length === 0) return
+    for (const change of [() => this.#workers.destroy(actor, { erase: true }), () => this.#deploy()]) {
+      await change()
+      for (const work of keyed) {
+        const reply = await this.#workers.call(work.actor, 'work', work, { key: work.name }).catch(messageOf)
+        const isRight = work.actor === actor ? String(reply).includes('was erased') : reply === resultOf(work)
+        ledger.expect(isRight, "an erasure takes its own actor's results, and no others", [work.name, reply])
+      }
+    }
+  }
+
+  #open(host: string, given: World): Workers {
     const { build, program, ledger, simulation, stores } = this.#setting
+    const world = program.outageAtMs === undefined ? given : { ...given, maxOutageMs: outageMs }
+    const isAway = () => this.#isAway && host !== 'client'
     const onTxn = () => this.#onTxn.get(host)?.()
-    const [store, home] = stores.map((each) => distantStore(each, world, onTxn)) as [Store, Store]
+    const [store, home] = stores.map((each) => distantStore(each, world, onTxn, isAway)) as [Store, Store]
     // The default keeper's table of leases would be a tenth of a program's cost.
     const keeper = new LeaseKeeper(store, world, { maxLeases: 8 })
     const service = new build.ActorService({ store, world, keeper, openHome: async () => home })

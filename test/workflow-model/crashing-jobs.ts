@@ -1,4 +1,5 @@
 import type { SagaJob, SagaJobs, Wake, Write } from '../../src/blocks/workflows/saga-jobs.ts'
+import { AlthingError } from '../../src/core/contracts/errors.ts'
 import type { Store } from '../../src/core/contracts/store.ts'
 import type { Random } from '../../src/core/contracts/world.ts'
 import type { VirtualLoop } from './virtual-loop.ts'
@@ -11,9 +12,14 @@ interface Job extends Wake {
 
 export interface JobHooks {
   readonly crashes: readonly number[]
+  readonly outageAt: number | undefined
+  /** A task has failed because of the outage. */
+  onGiveUp(): void
   onCrash(): void
   onCommit(write: Write): Promise<void>
 }
+
+const outage = new AlthingError('unavailable', 'the store is away', { outcome: 'unknown' })
 
 /** The queue's contract without its leases, which would cost more than the workflows. The simulator tests the real queue. */
 export class CrashingJobs implements SagaJobs {
@@ -70,12 +76,14 @@ export class CrashingJobs implements SagaJobs {
 
   async committing<Outcome>(write: Write, commit: () => Promise<Outcome>): Promise<Outcome> {
     const crashes = this.#hooks.crashes.includes(++this.#commits)
+    const fails = crashes || this.#commits === this.#hooks.outageAt
     await this.#latency()
-    if (!crashes || this.#random.float() < 0.5) {
+    if (!fails || this.#random.float() < 0.5) {
       const outcome = await commit()
       if (outcome !== undefined) await this.#hooks.onCommit(write)
-      if (!crashes) return await this.#latency().then(() => outcome)
+      if (!fails) return await this.#latency().then(() => outcome)
     }
+    if (!crashes) throw outage
     this.crash()
     throw new Error('the worker has crashed')
   }
@@ -132,7 +140,8 @@ export class CrashingJobs implements SagaJobs {
         signal: job.lost.signal,
       })
       this.#jobs.delete(job)
-    } catch {
+    } catch (error) {
+      if (error === outage && !job.lost.signal.aborted) this.#hooks.onGiveUp()
       await this.#store.txn({ then: [{ op: 'delete', key }] })
       await this.#loop.sleep(10)
     }

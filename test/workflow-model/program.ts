@@ -47,6 +47,9 @@ export interface Program extends Flow {
   /** The worker dies just before or after these commits. */
   readonly crashes: readonly number[]
   readonly compensateLosers: boolean
+  readonly abortOnCancel: boolean
+  /** The store fails just before or after this commit, and `maxOutage` is set. */
+  readonly outageAt: number | undefined
 }
 
 /** Release 0 is a mistake that has lost all compensations. Release 2 adds some, adds patches and fixes misuses. */
@@ -73,6 +76,8 @@ export class ProgramGenerator {
       })),
       crashes: this.#some(0, 2, () => this.#pick([1, 2, 3, 4, 5, 6, 7, 8, 10, 12, 15])),
       compensateLosers: this.#names % 3 === 0,
+      abortOnCancel: this.#names % 4 === 1,
+      outageAt: this.#names % 5 < 2 ? 1 + (this.#names % 7) : undefined,
     }
   }
 

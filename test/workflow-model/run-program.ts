@@ -10,6 +10,8 @@ import { VirtualLoop } from './virtual-loop.ts'
 
 /** The exports under test, from this checkout or from an earlier release. */
 export interface Build {
+  /** It lacks `erase`, `maxOutage` and `abortOnCancel`. */
+  readonly isEarlier?: boolean
   openLocalStore(options: { readonly world: World }): Promise<Store>
   readonly TransactionService: typeof TransactionService
   readonly reject: typeof reject
@@ -26,13 +28,18 @@ export async function runProgram(
 ): Promise<{ readonly program: Program; readonly ledger: Ledger }> {
   const random = new SeededRandom(seed)
   const loop = new VirtualLoop(random)
-  const program = new ProgramGenerator(random).program()
+  const isCurrent = earlier === undefined && build.isEarlier !== true
+  const program = {
+    ...new ProgramGenerator(random).program(),
+    ...(!isCurrent && { abortOnCancel: false, outageAt: undefined }),
+  }
   const world = {
     clock: loop,
     timers: loop,
     random,
     logger: { log: () => {} },
     isSimulated: true,
+    maxOutageMs: program.outageAt && 30_000,
   } as unknown as World
   const store = await loop.run(build.openLocalStore({ world }))
   // This store outlives every worker.
@@ -40,6 +47,7 @@ export async function runProgram(
   const scene = new Scene(earlier === undefined ? [build] : [build, earlier], { store, world }, loop, program)
   await loop.run(scene.play())
   scene.ledger.check()
+  if (isCurrent && scene.ledger.violations.length === 0) await loop.run(scene.erase(store))
   return { program, ledger: scene.ledger }
 }
 
@@ -63,6 +71,8 @@ class Scene {
     this.#program = program
     this.#jobs = new CrashingJobs(parts.store, loop, parts.world.random, {
       crashes: program.crashes,
+      outageAt: program.outageAt,
+      onGiveUp: () => ledger.violations.push({ rule: 'an outage ends no task', detail: '' }),
       onCrash: () => ledger.crash(),
       onCommit: async ({ then }) => {
         const end = then.find(({ op, key }) => op === 'put' && key.startsWith(endedPrefix))
@@ -78,6 +88,7 @@ class Scene {
           const compensateLosers = program.compensateLosers && builds.length === 1
           return new Interpreter(saga, { ...deployment, compensateLosers }).run(flows.get(name) ?? program)
         },
+        program.abortOnCancel ? { abortOnCancel: true } : {},
       )
       return handle
     })
@@ -100,6 +111,16 @@ class Scene {
       for (const [id] of open)
         if ((await this.#handle.status(id)).parked !== undefined) await this.#handle.retry(id)
     }
+  }
+
+  /** Without a second run, every workflow descends from the root. */
+  async erase(store: Store): Promise<void> {
+    if (this.ledger.acceptedSignals.length > 0) return
+    await this.#handle.erase('root')
+    const { kvs } = await store.range({ key: '/althing/transactions/', end: '/althing/transactions0' })
+    for (const { key } of kvs)
+      if (/^\/\w+\/\w+\/(open|ended|history|mail|attachments|index)\//.test(key))
+        this.ledger.violations.push({ rule: 'an erasure leaves no data', detail: key })
   }
 
   async #happen(type: Program['events'][number]['type'], value: string): Promise<unknown> {

@@ -13,6 +13,7 @@
 //                              MASK names the host's partitions. Hosts of 0.1 and 0.2 omit and ignore it
 //     receipts/-HOST/MASK/WRITE  a summary of the records from there on   on a lease that nobody renews
 //     results/HASH             the result of a call whose key must last   on a lease that nobody renews
+//     results/.ACTOR.HASH      empty; lists that result for an erasure    on the same lease
 //     mail/PARTITION/ORDER     a tell, until its method's changes are stored
 //
 // All other keys also begin with their partition. A tab ends an id or a name, which cannot contain one.

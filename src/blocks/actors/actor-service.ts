@@ -6,7 +6,7 @@ import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { handlerContext } from '../../core/block/handler-context.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { lateModule } from '../../core/base/late-module.ts'
-import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import { currentOperation, isTraced, traceMethods } from '../../core/contracts/tracing.ts'
@@ -17,6 +17,7 @@ import { ActorKind, type AnyOptions, kindsOfHandles } from './actor-kind.ts'
 import { type ActorParts, builtIn, traceInChain } from './actor-parts.ts'
 import type {
   ActorCallOptions,
+  ActorDestroyOptions,
   ActorHomesOptions,
   ActorHost,
   ActorHostOptions,
@@ -172,8 +173,14 @@ class OpenActors {
     return (await this.#callBuiltIn(id, builtIn.cancel, undefined, options)) === true
   }
 
-  async destroy(id: string, options?: CallOptions): Promise<void> {
-    await this.#callBuiltIn(id, builtIn.destroy, undefined, options)
+  async destroy(id: string, options: ActorDestroyOptions = {}): Promise<void> {
+    if (typeof options !== 'object' || options === null)
+      throw invalidArgument('options', options, 'an object')
+    const { erase = false, ...call } = options
+    if (typeof erase !== 'boolean') throw invalidArgument('erase', erase, 'true or false')
+    const isErased = await this.#callBuiltIn(id, builtIn.destroy, erase || undefined, call)
+    const message = `the actor '${id}' was destroyed, but 'erase' needs Althing 0.4; upgrade its host and repeat the call`
+    if (erase && isErased !== true) throw new AlthingError('missing-guarantee', message)
   }
 
   async skipTime(id: string, duration: Duration): Promise<void> {

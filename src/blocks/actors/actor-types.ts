@@ -346,7 +346,7 @@ export interface Actors<Methods extends Readonly<Record<string, (self: never, in
    * Cancels the actor's running method, and deletes its state, collections, timers, pending tells and dead
    * letters. A later call or tell starts from the initial state.
    */
-  destroy(id: string, options?: CallOptions): Promise<void>
+  destroy(id: string, options?: ActorDestroyOptions): Promise<void>
   /** Returns a sorted page of the ids of actors that have stored data. It wakes no actor. */
   list(options?: ActorPageOptions): Promise<string[]>
   /**
@@ -447,4 +447,10 @@ export interface ActorHomeOverview extends Pick<ActorKindOverview, 'tells' | 'ef
   readonly incoming: number
   /** Why this process could not read the home. Its tells, effects and dead letters then count as 0. */
   readonly error?: string
+}
+
+/** Options for destroying an actor. */
+export interface ActorDestroyOptions extends CallOptions {
+  /** Also erases the remembered results of keyed calls, whose repeats then fail with `not-found`. Default false. */
+  readonly erase?: boolean
 }

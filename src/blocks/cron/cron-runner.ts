@@ -1,3 +1,4 @@
+import { outlastingTtlMs } from '../../core/block/outages.ts'
 import type { ByteString } from '../../core/base/bytes.ts'
 import { jsonBytes } from '../../core/base/json-bytes.ts'
 import type { Operation, Store, TxnReply } from '../../core/contracts/store.ts'
@@ -40,7 +41,9 @@ export class CronRunner {
     write: WriteWith,
     signal: AbortSignal,
   ): Promise<void> {
-    const lease = await this.#options.keeper.keep(definition.ttlMs, { signal })
+    const lease = await this.#options.keeper.keep(outlastingTtlMs(this.#options.world, definition.ttlMs), {
+      signal,
+    })
     const fence = await this.#claim(starting, lease, write)
     if (fence === undefined) await drop(lease)
     else this.#begin(definition, starting, fence, lease)

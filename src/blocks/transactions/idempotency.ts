@@ -1,3 +1,4 @@
+import { outlastingTtlMs } from '../../core/block/outages.ts'
 import { backoffMs } from '../../core/base/backoff.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { errorText } from '../../core/base/error-text.ts'
@@ -87,7 +88,7 @@ export class IdempotentCall {
     const places = [runningPrefix + this.#id, answersPrefix + this.#id] as const
     const endMs = world.clock.monotonicMs() + this.#waitMs
     for (let looks = 0; ; looks++) {
-      const lease = await keeper.keep(ttlMs, { signal })
+      const lease = await keeper.keep(outlastingTtlMs(world, ttlMs), { signal })
       const claim = {
         compare: places.map(isAbsent),
         then: [putJson(places[0], { request: this.#request }, lease.id)],

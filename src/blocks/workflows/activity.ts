@@ -187,8 +187,6 @@ export class Activity {
   #contextOf(attempt: Attempt): RunningStep {
     const [execution, step, work] = [this.#execution, this.#step, this.#work]
     const { record, journal, lifecycle } = execution
-    const hearsOfCancel = work === step && execution.definition.abortOnCancel === true
-    const watch = (): void => this.#watchForCancel()
     return {
       key: stepKeyOf(record, step, work !== step),
       attempt: work.attempts,
@@ -202,7 +200,6 @@ export class Activity {
         attempt.beat(() => void execution.stopIfRollingBack([attempt]))
       },
       get signal() {
-        if (hearsOfCancel) attempt.after('cancel', cancelWatchAfterMs, watch)
         return attempt.stopping.signal
       },
     }
@@ -231,6 +228,8 @@ export class Activity {
     }
     // The signal runs the step's code, which must stay out of the function's turn.
     this.stop = () => void scheduler.untilAtRest().then(lose)
+    if (this.#execution.definition.abortOnCancel === true)
+      attempt.after('cancel', cancelWatchAfterMs, () => this.#watchForCancel())
     const leftMs = deadlineMs - world.clock.wallMs()
     if (leftMs >= timeoutMs) return
     attempt.after('deadline', Math.max(0, leftMs), () => {

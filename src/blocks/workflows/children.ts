@@ -62,9 +62,11 @@ export class Children {
       await this.#starting.get(step)
       // Otherwise a replay would not know the reason, and take the child's rollback for a failure.
       await journal.save()
-      const rollsBack = await cancelChild(journal.parts, child)
+      const rollsBack = await journal.throughOutage(() => cancelChild(journal.parts, child))
       if (rollsBack !== undefined) return lifecycle.moveChild(step, { state: 'cancelled', rollsBack })
-      const [mail] = await journal.parts.reads.read([mailKey(journal.path, child.mail)])
+      const [mail] = await journal.throughOutage(() =>
+        journal.parts.reads.read([mailKey(journal.path, child.mail)]),
+      )
       if (mail === undefined) return lifecycle.moveChild(step, { state: 'ended', rollsBack: true })
       lifecycle.moveChild(step, { state: 'cancelled', rollsBack: recordIn<Mail>(mail).error !== undefined })
     }
@@ -98,7 +100,8 @@ export class Children {
     const child = step.child as Child
     await scheduler.save()
     if (step.state !== 'open' || parent.state !== 'running') return
-    if (await this.#store(child, record)) return lifecycle.moveChild(step, { state: 'started' })
+    if (await execution.journal.throughOutage(() => this.#store(child, record)))
+      return lifecycle.moveChild(step, { state: 'started' })
     const taken = refusal('conflict', `the id ${placeOf(child.path).id} is taken by another ${start.name}`)
     lifecycle.failChild(step, { ...execution.failureOf(taken), cause: storedError(taken) })
   }

@@ -106,6 +106,9 @@ export class Execution {
     if (this.record.state === 'running') return
     const reason = new AlthingError('aborted', `the workflow is rolling back: ${this.record.error}`)
     for (const attempt of attempts) if (this.attempts.get(attempt)) attempt.stopping.abort(reason)
+    // A step may be slow to stop, and the children must not work on meanwhile.
+    if (this.definition.abortOnCancel === true)
+      await Promise.all(this.record.steps.map((step) => this.children.cancel(step)))
   }
 
   /** The job that announces a write waits for this task to end, so a task with a running step must look for itself. */

@@ -1,3 +1,4 @@
+import { throughOutage } from '../../core/block/outages.ts'
 import { fenceCompare, staleToken } from '../../core/block/fencing.ts'
 import { untilRoom } from '../../core/block/insist.ts'
 import {
@@ -97,6 +98,11 @@ export class Journal {
     if (cancel !== undefined) this.#cancel(cancel)
   }
 
+  /** A failure of the store would end the task, and lose the results of its running steps. */
+  throughOutage<T>(call: () => Promise<T>): Promise<T> {
+    return throughOutage(this.parts.world, this.job.signal, call)
+  }
+
   /** Stores the record. Callers share a write that has not begun. Afterwards the saga may turn out to be cancelled. */
   save(): Promise<void> {
     this.#next ??= this.#inTurn(async () => {
@@ -155,7 +161,7 @@ export class Journal {
           )
         const hasNextRun = await this.#sortMail()
         if (state === 'completed' && record.state !== 'running') return
-        const commitOf = await prepareEnd(parts, path, record, result, mustRead)
+        const commitOf = await this.throughOutage(() => prepareEnd(parts, path, record, result, mustRead))
         const end = { state, result: result && this.history.stored(result) }
         const mailWrites = hasNextRun
           ? [deleteKey(keys.signals + path)]
@@ -218,7 +224,7 @@ export class Journal {
     const { parts, path, record, mailbox } = this
     await this.#inTurn(async () => {
       const alarming = alarmingOf(record, 'completed')
-      const releases = await lockReleases(parts, path, record)
+      const releases = await this.throughOutage(() => lockReleases(parts, path, record))
       await mailbox.read()
       const next: SagaRecord = {
         ...successorOf(parts.world, record),
@@ -228,7 +234,7 @@ export class Journal {
         // Signals of the old form stay, and the new run must know which of them were taken.
         takenSignals: mailbox.hasOldSignals ? record.takenSignals : undefined,
       }
-      const { compare, then } = await recordWrite(parts, path, next)
+      const { compare, then } = await this.throughOutage(() => recordWrite(parts, path, next))
       const outcome = await this.#write((head) => ({
         compare,
         next,
@@ -293,7 +299,8 @@ export class Journal {
       ...[...history.unwritten, ...entries, ...taken].filter((each) => !isDeleted(each)),
     ]
     const revision = await this.#send({ compare, then, wake: commit.wake }, isAlone)
-    if (revision === undefined) return await this.#whyRefused(guards, commit.compare.length > 0)
+    if (revision === undefined)
+      return await this.throughOutage(() => this.#whyRefused(guards, commit.compare.length > 0))
     this.#isUnchanged = writtenAt(key, revision)
     this.isUntouched = false
     this.#indexed = indexed
@@ -313,7 +320,22 @@ export class Journal {
       const { succeeded, revision } = await store.txn(write)
       return succeeded ? revision : undefined
     }
-    return untilRoom(world, this.job.signal, () => jobs.committing?.(write, send) ?? send())
+    let tries = 0
+    return this.throughOutage(async () => {
+      tries += 1
+      const revision = await untilRoom(world, this.job.signal, () => jobs.committing?.(write, send) ?? send())
+      return revision ?? (tries > 1 ? await this.#appliedAt() : undefined)
+    })
+  }
+
+  /** The revision of the last write, if an earlier try was applied although its reply was lost. */
+  async #appliedAt(): Promise<number | undefined> {
+    const then = [{ op: 'range', key: keys.open + this.path } as const]
+    const [reply] = (await this.parts.store.txn({ compare: [fenceCompare(this.job.fence)], then })).replies
+    const kv = reply?.op === 'range' ? reply.kvs[0] : undefined
+    if (kv === undefined || this.written === undefined || kv.modRevision === this.#isUnchanged.value)
+      return undefined
+    return Buffer.compare(kv.value, this.written) === 0 ? kv.modRevision : undefined
   }
 
   async #whyRefused(guards: readonly Compare[], hasConditions: boolean): Promise<Outcome> {

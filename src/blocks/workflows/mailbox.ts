@@ -141,7 +141,11 @@ export class Mailbox {
   }
 
   /** One at a time. */
-  async read(): Promise<void> {
+  read(): Promise<void> {
+    return this.#reader?.throughOutage(() => this.#read()) ?? this.#read()
+  }
+
+  async #read(): Promise<void> {
     const path = this.#path
     const [mailbox, signals] = await this.#parts.reads.read([keys.mailboxes + path, keys.signals + path])
     const revision = mailbox?.modRevision ?? 0

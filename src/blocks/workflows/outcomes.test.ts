@@ -164,3 +164,27 @@ test('compensateLosers undoes a tie and a late finisher before the race settles'
     await trip.result('1')
     expect(log.slice(3)).toEqual(['confirm a'])
   }))
+
+test.each([true, false])(
+  'with abortOnCancel %s, a cancellation reaches a child beside a step that ignores it',
+  (abortOnCancel) =>
+    simulate(async (app) => {
+      const service = new TransactionService(app)
+      const child = service.saga('child', (saga) => saga.waitFor('never'))
+      const parent = service.saga(
+        'parent',
+        (saga) =>
+          Promise.all([
+            saga.child('ask', child, null, { id: '1' }),
+            saga.step('deaf', () => sleep(app.world, 9_000)),
+          ]),
+        { abortOnCancel },
+      )
+      await parent.start(null, { id: '1' })
+      await sleep(app.world, 2_000)
+      await parent.cancel('1')
+      await sleep(app.world, 1_000)
+      expect((await child.status('1')).state).toBe(abortOnCancel ? 'aborted' : 'running')
+      await expect(parent.result('1')).rejects.toThrow('it was cancelled')
+    }),
+)

@@ -34,7 +34,10 @@ export interface SagaOptions {
    * (paused for an operator). Default 25, which takes about seven minutes.
    */
   readonly parkAfter?: number
-  /** Whether `cancel` fires the `signal` of running steps within a second. Default false: at their next heartbeat. */
+  /**
+   * Whether `cancel` fires the `signal` of running steps, and cancels children, within a second. Default false:
+   * steps hear at their next heartbeat, and children once those steps have ended.
+   */
   readonly abortOnCancel?: boolean
 }
 

@@ -10,6 +10,7 @@ import { abortedError } from '../../core/contracts/waiting.ts'
 import { checkedKey } from '../transactions/idempotency-key.ts'
 import { inputText } from '../transactions/json-text.ts'
 import { endText } from './ending.ts'
+import { erase } from './erase.ts'
 import { readResult, readSaga } from './history.ts'
 import { restart } from './restart.ts'
 import { keys, pathOf, type SagaRecord, unknownSaga } from './saga-record.ts'
@@ -312,6 +313,18 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     assertKnownOptions(options, ['reason', ...callOptionNames])
     const reason = shortText('reason', options.reason, 300) ?? 'an operator ended it'
     return await this.#withSaga(id, options, (path) => terminate(this.#parts, path, reason, callOf(options)))
+  }
+
+  /**
+   * Deletes an ended saga and its children now, instead of after `keepFor`. Its id can then be started again.
+   * Returns false if there is no such saga.
+   * @throws `conflict` if it, or one of its children, has not ended.
+   */
+  async erase(id: string, options: CallOptions = {}): Promise<boolean> {
+    assertKnownOptions(options, ['signal', 'timeoutMs'])
+    const path = this.#pathOf(id)
+    await takeStagedStart(this.#parts, this.#form.queue, path, options)
+    return await erase(this.#parts.store, path, options)
   }
 
   async #read(id: string, options: CallOptions | undefined): Promise<SagaRecord> {

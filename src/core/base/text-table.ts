@@ -44,6 +44,11 @@ export class TextTable {
     this.size--
   }
 
+  *names(): Generator<string> {
+    for (let at = 0; at < this.#slots.length; at += fields)
+      if (this.#slots[at + 2] !== this.#slots[at + 3]) yield this.#textAt(at).split('\t', 1)[0] as string
+  }
+
   /** The slot of the name, or the free one where it belongs. */
   #find(name: string | undefined, hash: number): number {
     const slots = this.#slots

@@ -16,6 +16,8 @@ export interface World {
   readonly isSimulated?: boolean
   /** Called after each slice of long work, such as loading a snapshot. It tells a slow start from a stuck one. */
   readonly onProgress?: () => void
+  /** The `maxOutage` option of `open`, in milliseconds. */
+  readonly maxOutageMs?: number | undefined
   /** The `compatibility` option of `open`. Default: `ALTHING_COMPATIBILITY`. */
   readonly compatibility?: Compatibility | undefined
 }

@@ -1,3 +1,4 @@
+import { outlastingTtlMs } from '../../../core/block/outages.ts'
 import { anySignal } from '../../../core/base/any-signal.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import { version } from '../../../core/base/version.ts'
@@ -217,7 +218,7 @@ export class Host implements ActorHost, LocalHost {
   async #join(): Promise<void> {
     const { world, keeper, kind, program } = this.#parts
     const { signal } = this.#closing
-    const lease = await keeper.keep(this.#settings.ttlMs, { signal })
+    const lease = await keeper.keep(outlastingTtlMs(world, this.#settings.ttlMs), { signal })
     const record: HostRecord = {
       address: this.#legacyListener?.address ?? this.address,
       tlsAddress: world.network.supportsPeerKeys === true ? this.address : undefined,

@@ -6,6 +6,7 @@ import type { MailRecord } from '../actor-keys.ts'
 import { builtIn, type Request } from '../actor-parts.ts'
 import type { ActorTimer } from '../collection-types.ts'
 import { deadLetterEntries } from '../dead-letters.ts'
+import { eraseResults } from '../receipts/erasure.ts'
 import { copyOf } from '../wire.ts'
 import { isCancellation, missingMethod } from './method-errors.ts'
 import { discardPendingTells } from './pending-tells.ts'
@@ -29,7 +30,12 @@ const methods = new Map<string, BuiltInMethod>([
 
 export function builtInMethod({ method, mailKey }: Request): BuiltInMethod | undefined {
   if (method !== builtIn.destroy) return methods.get(method)
-  return (turn) => discardPendingTells(Turn.draft(turn), mailKey).then(() => turn.destroy())
+  return async (turn, erases: true | undefined) => {
+    await discardPendingTells(Turn.draft(turn), mailKey)
+    if (erases) await eraseResults(Turn.draft(turn))
+    turn.destroy()
+    return erases
+  }
 }
 
 async function fireTimer(turn: Turn, firing: Firing): Promise<void> {

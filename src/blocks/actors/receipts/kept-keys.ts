@@ -18,6 +18,11 @@ export function keptKeyOf(kind: ActorKind, request: Request): string | undefined
   return kind.keys.results + createHash('sha256').update(receiptName(request)).digest('base64url')
 }
 
+/** Goes before the hash of a kept result, in an empty key by which an erasure finds that result. */
+export function keptIndexOf(id: string): string {
+  return `.${createHash('sha256').update(id).digest('base64url').slice(0, 22)}.`
+}
+
 /** The caller generated the key, because the call may outlast its receipt. */
 export function isLongCall({ key }: Request): boolean {
   return key !== undefined && key.startsWith(longCallMark)

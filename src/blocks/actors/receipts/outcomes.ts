@@ -1,10 +1,13 @@
 // The outcome of a call that committed nothing: an error, a cancellation or a result. It is kept among the receipts, under
 // the call's serial number. So the caller's own resend finds it, and the user's retry does not, even with the same key.
 import { parseExactJson } from '../../../core/base/exact-json.ts'
+import { AlthingError } from '../../../core/contracts/errors.ts'
 import type { Request } from '../actor-parts.ts'
 import { type Answer, answerOf, type Size, type Write } from '../storage/write.ts'
 import { errorJson, errorOfWire, messageJson } from '../wire.ts'
+import { erasedResult } from './receipts.ts'
 
+const erased = 'this call has run before, and its result was erased with the actor; use a new key'
 const thrownMark = '!'
 
 export function outcomeName(request: Request): string {
@@ -26,6 +29,7 @@ export function recordOutcome(write: Write, room: Size, { request, isThrown, val
 
 /** The answer to a repeat, from its receipt or its outcome. */
 export function recordedAnswer(request: Request, text: string): Answer {
+  if (text === erasedResult) return answerOf(request, true, new AlthingError('not-found', erased))
   if (text.startsWith(thrownMark)) return answerOf(request, true, errorOfWire(parseExactJson(text.slice(1))))
   return answerOf(request, false, text === '' ? undefined : parseExactJson(text), text)
 }

@@ -93,6 +93,10 @@ class UnreadRecords {
     return this.#mayHave?.(name) === true
   }
 
+  async settled(): Promise<void> {
+    await this.#reading
+  }
+
   async read(): Promise<void> {
     await (this.#reading ??= this.#read().finally(() => (this.#reading = undefined)))
     this.#mayHave = undefined

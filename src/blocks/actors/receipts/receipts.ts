@@ -8,11 +8,15 @@ import { type Fingerprint, fingerprintOf } from './receipt-summary.ts'
 export const receiptStepMs = 15_000
 const stepCount = actorLimits.receiptMs / receiptStepMs + 1
 
+/** No result begins with a space. It is valid JSON, so that earlier releases can read it. */
+export const erasedResult = ' null'
+
 /** Receipts of an earlier owner that are only in the store. */
 export interface Unread {
   /** False for every name once they have been read. */
   mayHave(name: Fingerprint): boolean
   read(): Promise<void>
+  settled(): Promise<void>
 }
 
 /** The results of one partition's recent calls, as JSON. */
@@ -44,6 +48,15 @@ export class Receipts {
     for (const step of this.#steps) step.delete(name, textHash(name, this.#seed))
   }
 
+  async erase(id: string): Promise<void> {
+    // A read in flight would bring the results back.
+    await Promise.all(this.#unread.map((each) => each.settled()))
+    for (const step of this.#steps)
+      for (const name of [...step.names()].filter((each) => each.startsWith(id)))
+        if (isErasable(id, name, this.get(name) ?? ''))
+          step.set(name, textHash(name, this.#seed), erasedResult)
+  }
+
   defer(unread: Unread): void {
     this.#unread.push(unread)
     this.#unreadSteps = stepCount
@@ -65,6 +78,11 @@ export class Receipts {
 /** Ids, methods and keys have no control characters. */
 export function receiptName(request: Request): string {
   return request.key === undefined ? request.serial() : `${request.id}\v${request.method}\v${request.key}`
+}
+
+/** Whether this is the result of a keyed call to one of the actor's own methods. */
+export function isErasable(id: string, name: string, result: string): boolean {
+  return result !== '' && name.startsWith(`${id}\v`) && !name.startsWith(`${id}\v\b`)
 }
 
 export function receiptLine(partition: number, name: string, result: string): string {

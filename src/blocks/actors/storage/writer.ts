@@ -8,9 +8,9 @@ import type { Silo } from '../hosting/silo.ts'
 import { hasMethod } from '../legacy/older-peers.ts'
 import { isCancellation } from '../methods/method-errors.ts'
 import type { Partition } from '../placement/partition.ts'
-import { keepMsOf, keptKeyOf } from '../receipts/kept-keys.ts'
+import { keepMsOf, keptIndexOf, keptKeyOf } from '../receipts/kept-keys.ts'
 import { outcomeName } from '../receipts/outcomes.ts'
-import { receiptName } from '../receipts/receipts.ts'
+import { isErasable, receiptName } from '../receipts/receipts.ts'
 import { messageJson } from '../wire.ts'
 import { inTraceOf } from './batch-trace.ts'
 import { Batcher, type Beat, laneCount } from './batcher.ts'
@@ -91,6 +91,13 @@ export class Writer {
     const keptKey = keptKeyOf(this.#silo.kind, request)
     if (keptKey !== undefined) {
       commit.putIfRoom(keptKey, Buffer.from(json), room)
+      const { results } = this.#silo.kind.keys
+      if (isErasable(request.id, receiptName(request), json))
+        commit.putIfRoom(
+          results + keptIndexOf(request.id) + keptKey.slice(results.length),
+          new Uint8Array(),
+          room,
+        )
       commit.keepMs = keepMsOf(this.#silo.kind, request)
     }
     for (const each of writes) this.add(each)

@@ -1,3 +1,4 @@
+import { outlastingTtlMs } from '../../../core/block/outages.ts'
 import { withAnySignal } from '../../../core/base/any-signal.ts'
 import { detached } from '../../../core/base/async-context.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
@@ -231,7 +232,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     while (!signal.aborted) {
       let delayMs = retryMs
       try {
-        const lease = await keeper.keep(ttlMs, { signal })
+        const lease = await keeper.keep(outlastingTtlMs(this.link.world, ttlMs), { signal })
         const over = new AbortController()
         await withAnySignal([signal, lease.lost, over.signal], (any) => this.#serve(lease, any, over))
       } catch (error) {

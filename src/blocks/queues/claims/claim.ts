@@ -67,7 +67,7 @@ export class Claim {
       const { link, closing: signal } = this.#owner
       const again = (): Promise<boolean> =>
         retry(link.world, () => this.#write(decide), {
-          timeoutMs: endTimeoutMs,
+          timeoutMs: endTimeoutMs + (link.world.maxOutageMs ?? 0),
           backoff: { minMs: 50, maxMs: 2_000 },
           mayRepeat: (failure) => this.#mayRepeat(failure),
           signal,

@@ -7,7 +7,7 @@ import { localDeadlineMs } from './local-deadline.ts'
  *
  * - A lease is renewed a third of its time after its last acknowledged renewal was sent.
  * - Leases that are at least halfway there join that renewal, so a process's leases soon share one wake-up and one request.
- * - A failed renewal is tried again after a pause that starts at a sixtieth of the ttl and doubles, up to a third of the ttl.
+ * - A failed renewal is tried again after a pause that starts at a sixtieth of the ttl and doubles, up to a third of the ttl or 3 s.
  * - Past the local deadline a lease is given up for good, even if the store still has it: what has lapsed stays lapsed.
  * - While the application has been silent for more than `maxStallMs`, nothing is renewed: a program that hangs gives its rights up.
  */
@@ -49,6 +49,8 @@ interface Entry {
 
 /** How soon the machine looks again whether a silent application has come back. */
 const silencePollMs = 250
+/** A long lease must not sleep through the end of an outage. */
+const maxRetryPauseMs = 3_000
 
 export class LeaseRenewal {
   readonly #entries = new Map<LeaseId, Entry>()
@@ -182,7 +184,7 @@ export class LeaseRenewal {
 
 /** `failures`: how many renewals in a row had failed before this one. */
 export function retryPauseMs(ttlMs: number, failures: number): number {
-  return Math.min(ttlMs / 3, (ttlMs / 60) * 2 ** Math.min(failures, 16))
+  return Math.min(ttlMs / 3, maxRetryPauseMs, (ttlMs / 60) * 2 ** Math.min(failures, 16))
 }
 
 /** A try may take a quarter of the ttl, so that a lost request leaves time for others; never beyond the deadline. */
