@@ -15,6 +15,7 @@ import { removeScratchFolders, scratchFolder } from '../../processes/support/scr
 import { run } from '../user-folder.ts'
 import { ChatClient } from './chat-client.ts'
 import { Fleet } from './fleet.ts'
+import { ToolScene } from './tool-scene.ts'
 
 const agentCount = 1_000
 /** One each second. */
@@ -50,35 +51,7 @@ const npm = (...args: readonly string[]) =>
   run(folder, 'npm', ...args).catch(({ stdout }) => Promise.reject(new Error(stdout)))
 
 test('the agents template compiles and passes its own tests', async () => {
-  expect(await npm('test')).toMatch(/pass 4\b/)
-})
-
-test('a read that fails after a complete answer does not call the model again', async () => {
-  const program = `
-    import { AlthingError, open } from 'althing'
-    import { startScriptedModel } from './dist/scripted-model.js'
-    let [calls, failsNextRead] = [0, false]
-    const { url } = await startScriptedModel(async function* () {
-      failsNextRead = ++calls === 1
-      yield* ['call ', String(calls)]
-    })
-    Object.assign(process.env, { MODEL_URL: url, MODEL: 'scripted' })
-    const { openAgents, outputOf } = await import('./dist/agents.js')
-    const althing = await open('memory:')
-    const live = outputOf(althing, 'ada', '1')
-    const { read } = live
-    Object.getPrototypeOf(live).read = function (options) {
-      if (!failsNextRead) return read.call(this, options)
-      failsNextRead = false
-      return Promise.reject(new AlthingError('unavailable', 'the store is slow', { outcome: 'none' }))
-    }
-    const agents = openAgents(althing)
-    await agents.host()
-    await agents.call('ada', 'ask', { id: '1', question: 'hello' })
-    for await (const _ of live.follow());
-    console.log((await agents.call('ada', 'history'))[0].answer)
-    await althing.close()`
-  expect(await run(folder, process.execPath, '--input-type=module', '--eval', program)).toContain('call 1')
+  expect(await npm('test')).toMatch(/pass 6\b/)
 })
 
 /** Every call gets different text. The last word waits for `release`, so that a fault hits all turns mid-answer. */
@@ -201,8 +174,53 @@ test('1,000 agents survive a rolling deploy and SIGKILL on PostgreSQL', { tags: 
 })
 
 test('1,000 agents survive a rolling deploy and SIGKILL on a secured cluster', { tags: 'long' }, async () => {
-  const cluster = await NodeCluster.start(3, { blocks: ['actors', 'bus'] })
+  const cluster = await NodeCluster.start(3, { blocks: ['actors', 'transactions', 'bus'] })
   onTestFinished(() => cluster.stop())
   await deployAndKill({ ...cluster.env, ALTHING_URL: cluster.url })
   expect(cluster.denials()).toEqual([])
+})
+
+test('200 agents with tools survive a deploy, a database restart and SIGKILL, and stop', { tags: 'long' }, async () => {
+  const database = await PostgresServer.start()
+  onTestFinished(() => database.stop())
+  const scene = await ToolScene.start(folder, database.url)
+  const { fleet } = scene
+  await Promise.all([0, 1, 2, 3].map((at) => fleet.start(`old-${at}`)))
+
+  await scene.takeTurn(0, async (release) => {
+    for (const at of [0, 1, 2, 3]) {
+      await fleet.start(`new-${at}`)
+      const old = fleet.stop(`old-${at}`, 'SIGTERM')
+      await pause(1_000)
+      release(`old-${at}`)
+      expect(await old.ending()).toEqual({ code: 0, signal: null })
+    }
+  })
+  expect(scene.repeated()).toEqual([])
+
+  // Two processes' calls end during the outage, and the others outlast it.
+  await scene.takeTurn(1, async (release) => {
+    release('new-0')
+    await pause(300)
+    await database.kill()
+    release('new-1')
+    await pause(20_000)
+    await database.restart()
+    await pause(5_000)
+  })
+  expect(scene.repeated()).toEqual([])
+
+  let cut: string[] = []
+  await scene.takeTurn(2, async () => {
+    cut = scene.held.filter(({ caller }) => caller === 'new-0').map(({ name }) => name)
+    await fleet.stop('new-0', 'SIGKILL').ended
+    await fleet.start('new-4')
+  })
+  expect(new Set(cut.map((name) => name.includes('model'))).size).toBe(2)
+  expect(scene.repeated()).toEqual(cut.sort())
+  scene.expectOneKeyPerTool()
+
+  const stops = await scene.stopTurn(3)
+  await scene.takeTurn(4, async () => {})
+  console.log({ repeatedAfterKill: cut.length, ...stops() })
 })

@@ -5,6 +5,8 @@ import type { LiveEvent } from 'althing/messaging'
 import { pause } from '../../processes/support/eventually.ts'
 import type { Fleet } from './fleet.ts'
 
+type Event = LiveEvent<{ readonly delta?: string; readonly approvalId?: string }>
+
 /** Does for one agent what the chat page does. Each request goes to the next process. */
 export class ChatClient {
   readonly agent: string
@@ -31,7 +33,7 @@ export class ChatClient {
         const lines = (rest + text).split('\n')
         rest = lines.pop() as string
         for (const line of lines.filter((each) => each.startsWith('data: '))) {
-          const event = JSON.parse(line.slice('data: '.length)) as LiveEvent
+          const event = JSON.parse(line.slice('data: '.length)) as Event
           after = event.id
           this.#show(turn, event)
           if (event.type === 'end') return
@@ -41,12 +43,17 @@ export class ChatClient {
     })
   }
 
+async post(turn: number, action: string): Promise<void> {
+await this.#repeat(async () => (await this.#send('POST', `/turns/${turn}/${action}`)).resume())
+}
+
   history(): Promise<unknown> {
     return this.#repeat(async () => await json(await this.#send('GET', '')))
   }
 
-  #show(turn: number, event: LiveEvent): void {
-    if (event.type === 'chunk') this.answers[turn] += event.data
+  #show(turn: number, event: Event): void {
+    if (event.type === 'chunk') this.answers[turn] += event.data.delta ?? ''
+if (event.type === 'chunk' && event.data.approvalId) void this.post(turn, `approvals/${event.data.approvalId}/approve`)
     if (event.type === 'end') this.answers[turn] += event.error ?? ''
     if (event.type !== 'reset') return
     this.answers[turn] = ''
@@ -57,7 +64,7 @@ export class ChatClient {
     const url = `http://127.0.0.1:${this.#fleet.nextPort()}/agents/${this.agent}${path}`
     const sent = request(url, { method }).on('error', () => {})
     const [response] = (await once(sent.end(body), 'response')) as [IncomingMessage]
-    if ((response.statusCode as number) < 300) return response
+    if ((response.statusCode as number) < 300 || response.statusCode === 409) return response
     throw new Error(`status ${response.resume().statusCode}`)
   }
 

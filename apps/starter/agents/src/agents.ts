@@ -1,65 +1,79 @@
-// Each agent is an actor. A turn takes three methods, each with its own commit: ask, answer and finish.
+// Each agent is an actor. It holds the conversation, and runs one turn at a time.
 import type { ModelMessage } from 'ai'
 import { type Althing, isAlthingError } from 'althing'
 import type { ActorContext } from 'althing/actors'
-import type { LiveStream } from 'althing/messaging'
-import { askModel } from './model.ts'
+import { type Outcome, openTurns, outputOf } from './turns.ts'
 
-export interface Turn {
-  readonly id: string
+/** It has no `answer` while it is waiting or running. */
+export interface Turn extends Outcome {
   readonly question: string
-  /** Absent while the turn is waiting or running. */
-  readonly answer?: string
-  readonly error?: string
 }
 
-export const outputOf = (althing: Althing, agent: string, turn: string) =>
-  althing.bus.live(`${agent}/${turn}`)
+type Self = ActorContext<{ pending: Turn[] }>
 
 export function openAgents(althing: Althing) {
-  return althing.actors.open('agents', {
+  const turns = openTurns(althing, (agent, outcome): Promise<void> => agents.tell(agent, 'finish', outcome))
+
+  // Ends the turn and its sub-agents, even if their process has died. To undo their steps, use `cancel`.
+  async function interrupt(self: Self, id: string) {
+    await turns.terminate(`${self.id}/${id}`, { reason: 'the user stopped it' }).catch(ignoreNotFound)
+    await outputOf(althing, self.id, id).end({ error: 'stopped' })
+  }
+
+  const agents = althing.actors.open('agents', {
     state: { pending: [] as Turn[] },
-    timeout: '10m',
-    failCycles: true,
-    retry: { onThrow: true },
+    timeout: '2m',
+    retry: { onThrow: true, attempts: 20 },
     readOnly: ['history'],
     methods: {
       ask(self, turn: Turn) {
-        if (self.state.pending.length === 0) self.tell(self.id, 'answer', turn.id)
         self.set('pending', [...self.state.pending, turn])
+        self.tell(self.id, 'startNext')
         self.timers.set('forget', { after: '30d', method: 'forget' })
       },
 
-      // If the process is killed, this runs again on another one, and browsers get a `reset`.
-      async answer(self, id: string) {
+      // Does nothing if that turn is running already.
+      async startNext(self) {
         const [turn] = self.state.pending
-        // The agent may have been deleted since the tell.
-        if (turn?.id !== id) return
-        const turns = self.list<Turn>('turns')
-        const messages = [...(await turns.slice(-20)), turn].flatMap(messagesOf)
-        const { answer, error } = await streamAnswer(self, outputOf(althing, self.id, id), messages)
-        turns.push({ ...turn, answer, error })
-        self.tell(self.id, 'finish', { id, error })
+        if (turn === undefined) return
+        const messages = [...(await self.list<Turn>('turns').slice(-20)), turn].flatMap(messagesOf)
+        await turns.start({ agent: self.id, id: turn.id, messages }, { id: `${self.id}/${turn.id}` })
       },
 
-      // The stream ends only after the commit, so a browser always ends with the stored answer.
-      async finish(self, { id, error }: Pick<Turn, 'id' | 'error'>) {
-        await outputOf(althing, self.id, id).end({ error })
-        if (self.state.pending[0]?.id !== id) return
-        self.set('pending', self.state.pending.slice(1))
-        const [next] = self.state.pending
-        if (next !== undefined) self.tell(self.id, 'answer', next.id)
+      finish: (self, outcome: Outcome) => storeTurn(althing, self, outcome),
+      endOutput: (self, { id, error }: Outcome) => outputOf(althing, self.id, id).end({ error }),
+      history: async (self) => [...(await self.list<Turn>('turns').slice(-50)), ...self.state.pending].filter(isFirstWithId),
+
+      async stop(self, id: string) {
+        if (!self.state.pending.some((turn) => turn.id === id)) return
+        await interrupt(self, id)
+        await storeTurn(althing, self, { id, error: 'stopped' })
       },
 
-      async history(self) {
-        const { pending } = self.state
-        const stored = await self.list<Turn>('turns').slice(-50)
-        return [...stored, ...pending.filter(({ id }) => !stored.some((turn) => turn.id === id))]
+      async forget(self) {
+        for (const { id } of [...self.state.pending, ...(await self.list<Turn>('turns').slice())]) {
+          await interrupt(self, id)
+          await turns.erase(`${self.id}/${id}`)
+          await outputOf(althing, self.id, id).erase()
+        }
+        self.destroy()
       },
-
-      forget: (self) => self.destroy(),
     },
   })
+  return { agents, turns }
+}
+
+/** A stopped or failed turn keeps the text that the user has seen. */
+async function storeTurn(althing: Althing, self: Self, { id, answer, error }: Outcome): Promise<void> {
+  const turn = self.state.pending.find((each) => each.id === id)
+  if (turn === undefined) return
+  const shown = answer === undefined ? await outputOf(althing, self.id, id).read() : undefined
+  answer ??= shown?.chunks.map((chunk) => (chunk.type === 'text-delta' ? chunk.delta : '')).join('') ?? ''
+  self.list<Turn>('turns').push({ ...turn, answer, error })
+  self.set('pending', self.state.pending.filter((each) => each !== turn))
+  // Tells follow the commit, so a browser that sees the end also finds the stored answer.
+  self.tell(self.id, 'endOutput', { id, error })
+  self.tell(self.id, 'startNext')
 }
 
 function messagesOf({ question, answer }: Turn): ModelMessage[] {
@@ -67,31 +81,11 @@ function messagesOf({ question, answer }: Turn): ModelMessage[] {
   return answer ? [asked, { role: 'assistant', content: answer }] : [asked]
 }
 
-async function streamAnswer(self: ActorContext<object>, live: LiveStream, messages: ModelMessage[]) {
-  let error: string | undefined
-  try {
-    // The user may have stopped this turn while it waited.
-    if ((await live.read())?.error !== 'stopped')
-      // A complete answer is not read back. If that read failed, the retry would pay for the model again.
-      return await live.produce(
-        self,
-        async ({ write, signal }) => {
-          let answer = ''
-          for await (const text of askModel(messages, signal)) {
-            write(text)
-            answer += text
-          }
-          return { answer, error: undefined }
-        },
-        { end: false },
-      )
-  } catch (cause) {
-    // Althing's own errors are retried. A failed model call is stored, so that the user sees it.
-    if (self.signal.aborted || (isAlthingError(cause) && cause.code !== 'stale-token')) throw cause
-    if (!isAlthingError(cause)) console.error(`The model failed for ${self.id}: ${(cause as Error).message}`)
-    error = 'the model failed'
-  }
-  const shown = await live.read()
-  if (shown === undefined) throw new Error('the answer expired before it was stored')
-  return { answer: shown.chunks.join(''), error: shown.error ?? error }
+/** A read-only method runs beside the others, so it may see a turn both stored and pending. */
+function isFirstWithId({ id }: Turn, at: number, all: Turn[]): boolean {
+  return all.findIndex((turn) => turn.id === id) === at
+}
+
+export function ignoreNotFound(error: unknown): void {
+  if (!isAlthingError(error, 'not-found')) throw error
 }

@@ -6,10 +6,12 @@ import { open, shutdown } from 'althing'
 import { createMiddleware } from 'althing/hono'
 import { Hono } from 'hono'
 import { bodyLimit } from 'hono/body-limit'
-import { openAgents, outputOf } from './agents.ts'
+import { ignoreNotFound, openAgents } from './agents.ts'
+import { outputOf } from './turns.ts'
 
-const althing = await open(process.env.ALTHING_URL || 'file:./data/store')
-const agents = openAgents(althing)
+// Running steps outlast a database restart of 30 s. Those of a crashed process wait about twice as long.
+const althing = await open(process.env.ALTHING_URL || 'file:./data/store', { maxOutage: '30s' })
+const { agents, turns } = openAgents(althing)
 await agents.host()
 
 const page = readFileSync(new URL('../chat.html', import.meta.url), 'utf8')
@@ -28,13 +30,8 @@ app.get(agentPath, async ({ req, json }) => json(await agents.call(req.param('ag
 
 app.delete(agentPath, async ({ req, body }) => {
   const agent = req.param('agent')
-  const turns = await agents.call(agent, 'history')
-  await agents.destroy(agent)
-  // The last answer may have been waiting for `finish`.
-  const last = turns.filter(({ answer }) => answer !== undefined).at(-1)
-  if (last !== undefined) await outputOf(althing, agent, last.id).end({ error: last.error })
-  for (const { id, answer } of turns)
-    if (answer === undefined) await outputOf(althing, agent, id).end({ error: 'deleted' })
+await agents.call(agent, 'forget')
+await agents.destroy(agent, { erase: true })
   return body(null, 204)
 })
 
@@ -43,20 +40,29 @@ app.put(turnPath, bodyLimit({ maxSize: 10_000 }), async ({ req, text, body }) =>
   const { agent, turn } = req.param()
   const question = (await req.text()).trim()
   if (question === '') return text('Send the question as the request body', 400)
-  await agents.tell(agent, 'ask', { id: turn, question }, { key: turn })
+  await agents.call(agent, 'ask', { id: turn, question }, { key: turn, keepKey: true })
   return body(null, 202)
 })
 
-app.get(turnPath, ({ req }) => outputOf(althing, req.param('agent'), req.param('turn')).response(req.raw))
+app.get(turnPath, ({ req }) => {
+const format = req.query('format') === 'ai' ? 'ai' : 'events'
+return outputOf(althing, req.param('agent'), req.param('turn')).response(req.raw, { format })
+})
+
+app.post(`${turnPath}/approvals/:approval{[\\w-]+}/:decision{(?:approve|deny)}`, async ({ req, text, body }) => {
+const { agent, turn, approval, decision } = req.param()
+const outcome = await turns.sendSignal(`${agent}/${turn}`, approval, decision === 'approve', { key: approval }).catch(ignoreNotFound)
+return outcome === undefined || outcome === 'ended' ? text('This turn is not running', 409) : body(null, 204)
+})
 
 app.post(`${turnPath}/stop`, async ({ req, body }) => {
-  await outputOf(althing, req.param('agent'), req.param('turn')).end({ error: 'stopped' })
+  await agents.call(req.param('agent'), 'stop', req.param('turn'))
   return body(null, 204)
 })
 
 const hostname = process.env.HOST || '127.0.0.1'
 const server = serve({ fetch: app.fetch, port: Number(process.env.PORT || 3000), hostname })
 await once(server, 'listening')
-// On SIGTERM or Ctrl-C, running turns finish. The grace period exceeds the model's timeout.
+// On SIGTERM or Ctrl-C, running steps finish. The grace period exceeds their timeout.
 shutdown({ althing, servers: [server], grace: '6m' })
 console.log(`Listening on http://${hostname}:${(server.address() as AddressInfo).port}`)

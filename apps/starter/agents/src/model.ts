@@ -1,20 +1,29 @@
 import { createOpenAICompatible } from '@ai-sdk/openai-compatible'
-import { type ModelMessage, streamText } from 'ai'
+import { type ModelMessage, streamText, type UIMessageChunk } from 'ai'
+import type { LiveOutput } from 'althing/messaging'
 import { startScriptedModel } from './scripted-model.ts'
+import { type ToolName, tools } from './tools.ts'
 
 const { MODEL_URL, MODEL, MODEL_API_KEY } = process.env
 if (MODEL_URL && !MODEL) throw new Error('MODEL_URL is set, so MODEL must name one of its models')
 const baseURL = MODEL_URL || (await startScriptedModel()).url
 const model = createOpenAICompatible({ name: 'model', baseURL, apiKey: MODEL_API_KEY })(MODEL || 'scripted')
 
-/** Yields the answer as it arrives. Throws if the model fails, takes five minutes, or stops halfway. */
-export async function* askModel(messages: ModelMessage[], abortSignal: AbortSignal): AsyncGenerator<string> {
-  const system = 'You are a helpful assistant. Answer in plain text.'
-  // Errors are thrown below, so `ai` need not log them.
-  const { fullStream } = streamText({ model, system, messages, abortSignal, timeout: 300_000, onError() {} })
-  for await (const part of fullStream) {
-    if (part.type === 'text-delta') yield part.text
-    if (part.type === 'error') throw part.error
-    if (part.type === 'abort') throw new Error('the model call was aborted or timed out')
+const system = 'You are a helpful assistant. Answer in plain text.'
+
+/** Calls the model once, and writes its reply as it arrives. Throws if it fails or stops halfway. */
+export async function askModel(messages: ModelMessage[], activeTools: ToolName[], { write, signal }: Omit<LiveOutput<UIMessageChunk>, 'flush'>) {
+  // The step retries and logs a failure, so `ai` need not.
+  const result = streamText({ model, system, messages, tools, activeTools, abortSignal: signal, maxRetries: 0, onError() {} })
+  for await (const chunk of result.toUIMessageStream({ onError: String })) {
+    if (chunk.type === 'error') throw new Error(chunk.errorText)
+    write(chunk)
+  }
+  return {
+    text: await result.text,
+    // These already hold an error for each malformed tool call.
+    messages: (await result.response).messages,
+    calls: await result.staticToolCalls,
+    isFinal: (await result.toolCalls).length === 0,
   }
 }

@@ -1,4 +1,5 @@
 // A local stand-in for a model. It speaks OpenAI's streaming protocol, so the service needs no API key.
+import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -10,9 +11,18 @@ export interface ChatRequest {
   readonly messages: readonly { readonly role: string; readonly content: string }[]
 }
 
-async function* echo({ messages }: ChatRequest): AsyncGenerator<string> {
+/** Yields text and tool calls. */
+export type Script = AsyncGenerator<string | { readonly tool: string; readonly input: object }>
+
+async function* echo({ messages }: ChatRequest): Script {
+  const { role, content = '' } = messages.at(-1) ?? {}
+  const [, command, rest] = /^(search|mail|research) (.+)/.exec(content) ?? []
+  if (role === 'tool') return yield `The tool said: ${content}`
+  if (command === 'search') return yield { tool: 'search', input: { query: rest } }
+  if (command === 'mail') return yield { tool: 'sendMail', input: { to: 'ada@example.com', text: rest } }
+  if (command === 'research') return yield { tool: 'research', input: { topic: `search ${rest}` } }
   const count = messages.filter(({ role }) => role === 'user').length
-  const text = `Question ${count} was "${messages.at(-1)?.content}". I am a scripted model: set MODEL_URL and MODEL to use a real one. Reload this page while I answer, and you will not miss a word.`
+  const text = `Question ${count} was "${content}". I am a scripted model: set MODEL_URL and MODEL to use a real one. Reload this page while I answer, and you will not miss a word. To see my tools, try "search owls", "mail hello" or "research owls".`
   for (const word of text.split(/(?<= )/)) yield await sleep(100, word)
 }
 
@@ -20,11 +30,16 @@ export async function startScriptedModel(script = echo) {
   async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const send = (choice: object) => response.write(`data: ${JSON.stringify({ choices: [choice] })}\n\n`)
     response.setHeader('content-type', 'text/event-stream')
+let calls = 0
     for await (const content of script((await json(request)) as ChatRequest)) {
       if (response.closed) return
-      send({ delta: { content } })
+      if (typeof content === 'string') send({ delta: { content } })
+else {
+const call = { name: content.tool, arguments: JSON.stringify(content.input) }
+send({ delta: { tool_calls: [{ index: calls++, id: randomUUID(), type: 'function', function: call }] } })
+}
     }
-    send({ delta: {}, finish_reason: 'stop' })
+    send({ delta: {}, finish_reason: calls > 0 ? 'tool_calls' : 'stop' })
     response.end('data: [DONE]\n\n')
   }
   const server = createServer(

@@ -2,24 +2,43 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { createInterface } from 'node:readline'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import type { Turn } from './agents.ts'
-import { type ChatRequest, startScriptedModel } from './scripted-model.ts'
+import { type ChatRequest, type Script, startScriptedModel } from './scripted-model.ts'
 
-async function* script({ messages }: ChatRequest): AsyncGenerator<string> {
+async function* script({ messages }: ChatRequest): Script {
   const question = messages.at(-1)?.content
   yield `${messages.length} messages`
+if (question === 'mail') yield { tool: 'sendMail', input: { to: 'bob', text: 'hi' } }
+if (question === 'search') yield { tool: 'search', input: { query: 'owls' } }
+if (question?.startsWith('have ')) yield { tool: 'research', input: { topic: question.slice(5) } }
   if (question === 'fail') throw await sleep(50, new Error('failed'))
   if (question === 'ramble') for (;;) yield await sleep(50, '.')
+}
+
+const toolCalls: unknown[] = []
+const toolServer = createServer((request, response) => {
+toolCalls.push(request.url)
+response.end('x'.repeat(1_100_000))
+})
+await once(toolServer.listen(0, '127.0.0.1').unref(), 'listening')
+const TOOLS_URL = `http://127.0.0.1:${(toolServer.address() as AddressInfo).port}`
+
+async function readUntil({ body }: Response, pattern: RegExp): Promise<string | undefined> {
+let text = ''
+for await (const bytes of body ?? []) if (pattern.test((text += Buffer.from(bytes).toString()))) break
+return pattern.exec(text)?.[1]
 }
 
 await test('an agent', { timeout: 120_000 }, async (context) => {
   const model = { MODEL_URL: (await startScriptedModel(script)).url, MODEL: 'scripted' }
   const service = spawn(process.execPath, [fileURLToPath(new URL('main.js', import.meta.url))], {
-    env: { ...process.env, ...model, ALTHING_URL: 'memory:', HOST: '127.0.0.1', PORT: '0' },
+    env: { ...process.env, ...model, TOOLS_URL, ALTHING_URL: 'memory:', HOST: '127.0.0.1', PORT: '0' },
     stdio: ['ignore', 'pipe', 'inherit'],
   })
   context.after(() => service.kill('SIGKILL'))
@@ -32,23 +51,40 @@ await test('an agent', { timeout: 120_000 }, async (context) => {
 
   await context.test('streams each answer once, and remembers the conversation', async () => {
     for (const id of ['1', '1', '2']) assert.equal((await ask(id, 'hello')).status, 202)
-    assert.match(await events('2'), /"data":"4 messages"/)
+    assert.match(await events('2'), /"delta":"4 messages"/)
     assert.equal((await history()).length, 2)
   })
 
   await context.test('goes on after a stopped turn, and reports a failed one', async () => {
     await ask('3', 'ramble')
-    for await (const bytes of (await call('/ada/turns/3')).body ?? [])
-      if (Buffer.from(bytes).includes('chunk')) break
+await readUntil(await call('/ada/turns/3'), /text-delta/)
     await ask('4', 'fail')
     await call('/ada/turns/3/stop', 'POST')
     assert.match(await events('4'), /the model failed/)
     assert.equal((await history())[2]?.error, 'stopped')
   })
 
+await context.test('sends a mail only after an approval', async () => {
+for (const decision of ['deny', 'approve']) {
+await ask(decision, 'mail')
+const approval = await readUntil(await call(`/ada/turns/${decision}`), /"approvalId":"(.+?)"/)
+assert.deepEqual(toolCalls, [])
+await call(`/ada/turns/${decision}/approvals/${approval}/${decision}`, 'POST')
+assert.equal((await events(decision)).length > 1_100_000, decision === 'approve')
+}
+assert.deepEqual(toolCalls.splice(0), ['/sendMail'])
+})
+
+await context.test('has a sub-agent, which cannot send mail', async () => {
+for (const task of ['search', 'mail']) await ask(task, `have ${task}`)
+assert.match(await events('mail'), /"output":"2 messages4 messages"/)
+assert.deepEqual(toolCalls, ['/search'])
+})
+
   await context.test('can be listed and deleted', async () => {
     assert.deepEqual(await (await call('')).json(), ['ada'])
     await call('/ada', 'DELETE')
     assert.deepEqual(await history(), [])
+assert.doesNotMatch(await events('2'), /messages/)
   })
 })
