@@ -154,7 +154,7 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'workflow-cancel-needs-a-heartbeat',
     file: 'blocks/workflows/activity.ts',
-    find: 'if (hearsOfCancel)',
+    find: 'if (this.#execution.definition.abortOnCancel === true)',
     replace: 'if (false)',
     source: 'a stop reaches a step that writes nothing',
     test: 'blocks/workflows/outcomes.test.ts',

@@ -23,7 +23,11 @@ test.each([false, true])('an erased actor leaves no result, and repeats no call 
       counters.call(id, 'run', text, { key: `${key}`, keepKey: true })
     for (let key = 0; key < 40; key++) {
       if (key === 3 && isSpread) await counters.setHomes(['other'])
-      await Promise.all([say('ada', key, 'diagnosis'), say('bob', key, 'diagnosis'), say('adam', key, 'public')])
+      await Promise.all([
+        say('ada', key, 'diagnosis'),
+        say('bob', key, 'diagnosis'),
+        say('adam', key, 'public'),
+      ])
     }
     await counters.destroy('adam')
     await Promise.all(['ada', 'bob'].map((id) => counters.destroy(id, { erase: true })))

@@ -19,7 +19,11 @@ const first = wholeNumber('--seed', Number(values.seed), 0, 1e15)
 async function buildIn(checkout: string): Promise<Build> {
   const load = (entry: string): Promise<object> =>
     import(pathToFileURL(resolve(checkout, `dist/src/${entry}/index.js`)).href)
-  return { ...(await load('engines')), ...(await load('blocks/transactions')), isEarlier: checkout !== '.' } as Build
+  return {
+    ...(await load('engines')),
+    ...(await load('blocks/transactions')),
+    isEarlier: checkout !== '.',
+  } as Build
 }
 
 const build = await buildIn(values.build)

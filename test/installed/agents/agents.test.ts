@@ -180,7 +180,9 @@ test('1,000 agents survive a rolling deploy and SIGKILL on a secured cluster', {
   expect(cluster.denials()).toEqual([])
 })
 
-test('200 agents with tools survive a deploy, a database restart and SIGKILL, and stop', { tags: 'long' }, async () => {
+test('200 agents with tools survive a deploy, a database restart and SIGKILL, and stop', {
+  tags: 'long',
+}, async () => {
   const database = await PostgresServer.start()
   onTestFinished(() => database.stop())
   const scene = await ToolScene.start(folder, database.url)

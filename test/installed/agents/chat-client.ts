@@ -43,9 +43,9 @@ export class ChatClient {
     })
   }
 
-async post(turn: number, action: string): Promise<void> {
-await this.#repeat(async () => (await this.#send('POST', `/turns/${turn}/${action}`)).resume())
-}
+  async post(turn: number, action: string): Promise<void> {
+    await this.#repeat(async () => (await this.#send('POST', `/turns/${turn}/${action}`)).resume())
+  }
 
   history(): Promise<unknown> {
     return this.#repeat(async () => await json(await this.#send('GET', '')))
@@ -53,7 +53,8 @@ await this.#repeat(async () => (await this.#send('POST', `/turns/${turn}/${actio
 
   #show(turn: number, event: Event): void {
     if (event.type === 'chunk') this.answers[turn] += event.data.delta ?? ''
-if (event.type === 'chunk' && event.data.approvalId) void this.post(turn, `approvals/${event.data.approvalId}/approve`)
+    if (event.type === 'chunk' && event.data.approvalId)
+      void this.post(turn, `approvals/${event.data.approvalId}/approve`)
     if (event.type === 'end') this.answers[turn] += event.error ?? ''
     if (event.type !== 'reset') return
     this.answers[turn] = ''

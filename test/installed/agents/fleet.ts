@@ -31,8 +31,14 @@ export class Fleet {
   }
 
   async start(name: string): Promise<void> {
-const tools = this.#env['TOOLS_URL'] ?? ''
-    const env = { ...this.#env, MODEL: name, TOOLS_URL: tools && `${tools}/${name}`, HOST: '127.0.0.1', PORT: '0' }
+    const tools = this.#env['TOOLS_URL'] ?? ''
+    const env = {
+      ...this.#env,
+      MODEL: name,
+      TOOLS_URL: tools && `${tools}/${name}`,
+      HOST: '127.0.0.1',
+      PORT: '0',
+    }
     const child = Child.script(join(this.#folder, 'dist', 'main.js'), [], { env })
     this.started.push(child)
     const line = await eventually(`${name} listens`, () => {

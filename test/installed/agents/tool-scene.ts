@@ -3,7 +3,11 @@ import { createServer, type IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { json } from 'node:stream/consumers'
 import { expect, onTestFailed, onTestFinished } from 'vitest'
-import { type ChatRequest, type Script, startScriptedModel } from '../../../apps/starter/agents/src/scripted-model.ts'
+import {
+  type ChatRequest,
+  type Script,
+  startScriptedModel,
+} from '../../../apps/starter/agents/src/scripted-model.ts'
 import { eventually, pause, within } from '../../processes/support/eventually.ts'
 import { ChatClient } from './chat-client.ts'
 import { Fleet } from './fleet.ts'
@@ -34,14 +38,23 @@ export class ToolScene {
   static async start(folder: string, storeUrl: string): Promise<ToolScene> {
     const [scene, over] = [new ToolScene(), new AbortController()]
     const model = await startScriptedModel((request) => scene.#model(request))
-    const tools = createServer((request, response) => void scene.#tool(request).then(() => response.end('done'), () => response.destroy()))
+    const tools = createServer(
+      (request, response) =>
+        void scene.#tool(request).then(
+          () => response.end('done'),
+          () => response.destroy(),
+        ),
+    )
     // On a busy machine, closing an idle connection could fail a call.
     tools.keepAliveTimeout = model.server.keepAliveTimeout = 0
     await once(tools.listen(0, '127.0.0.1'), 'listening')
     const toolsUrl = `http://127.0.0.1:${(tools.address() as AddressInfo).port}`
     const fleet = new Fleet(folder, { ALTHING_URL: storeUrl, MODEL_URL: model.url, TOOLS_URL: toolsUrl })
     scene.fleet = fleet
-    scene.#clients = Array.from({ length: agentCount }, (_, at) => new ChatClient(fleet, `${at}`, over.signal))
+    scene.#clients = Array.from(
+      { length: agentCount },
+      (_, at) => new ChatClient(fleet, `${at}`, over.signal),
+    )
     onTestFailed(() => console.log(fleet.started.map(({ errors }) => errors.slice(-3_000)).join('\n---\n')))
     onTestFinished(async () => {
       over.abort()
@@ -54,29 +67,39 @@ export class ToolScene {
   /** Runs `fault` while every turn is in a call. Each client must end with the whole answer, as it is stored. */
   async takeTurn(turn: number, fault: (release: (caller: string) => void) => Promise<void>): Promise<void> {
     const { answered } = await this.#ask(turn)
-    await fault((caller) => this.held.filter((call) => call.caller === caller).forEach((call) => call.release()))
+    await fault((caller) =>
+      this.held.filter((call) => call.caller === caller).forEach((call) => call.release()),
+    )
     for (const call of this.held) call.release()
     await within(`all answers of turn ${turn} end`, answered, timeoutMs)
     for (const client of this.#clients) {
-      const answer = [...plan, 'last'].map((_, round) => this.#texts.get(`${client.agent} ${turn} model ${round}`)).join('')
+      const answer = [...plan, 'last']
+        .map((_, round) => this.#texts.get(`${client.agent} ${turn} model ${round}`))
+        .join('')
       expect(client.answers[turn]).toBe(answer)
-      expect(await client.history()).toContainEqual({ id: `${turn}`, question: `${client.agent} ${turn}`, answer })
+      expect(await client.history()).toContainEqual({
+        id: `${turn}`,
+        question: `${client.agent} ${turn}`,
+        answer,
+      })
     }
   }
 
   /** Half of the calls end as Stop is sent, and half after its reply. Returns the check for later calls. */
   async stopTurn(turn: number): Promise<() => object> {
     const { answered } = await this.#ask(turn)
-    const stops = await Promise.all(this.#clients.map(async (client, at) => {
-      await pause(100 * at)
-      const [prefix, races] = [`${client.agent} ${turn} `, at % 2 === 0]
-      const call = this.held.find(({ name }) => name.startsWith(prefix))
-      const sentMs = performance.now()
-      if (races) call?.release()
-      await client.post(turn, 'stop')
-      call?.release()
-      return { client, prefix, races, sentMs, repliedMs: performance.now() }
-    }))
+    const stops = await Promise.all(
+      this.#clients.map(async (client, at) => {
+        await pause(100 * at)
+        const [prefix, races] = [`${client.agent} ${turn} `, at % 2 === 0]
+        const call = this.held.find(({ name }) => name.startsWith(prefix))
+        const sentMs = performance.now()
+        if (races) call?.release()
+        await client.post(turn, 'stop')
+        call?.release()
+        return { client, prefix, races, sentMs, repliedMs: performance.now() }
+      }),
+    )
     await within('all stopped answers end', answered, timeoutMs)
     return () => {
       const lateMs = stops.flatMap(({ client, prefix, races, sentMs, repliedMs }) => {
@@ -86,12 +109,19 @@ export class ToolScene {
         if (!races) expect(client.answers[turn]).toMatch(/stopped$/)
         return calls.filter(({ key }) => key !== undefined).map(({ atMs }) => atMs - sentMs)
       })
-      return { calls: this.#calls.length, lastToolAfterStopMs: Math.max(...lateMs), slowestStopMs: Math.max(...stops.map(({ sentMs, repliedMs }) => repliedMs - sentMs)) }
+      return {
+        calls: this.#calls.length,
+        lastToolAfterStopMs: Math.max(...lateMs),
+        slowestStopMs: Math.max(...stops.map(({ sentMs, repliedMs }) => repliedMs - sentMs)),
+      }
     }
   }
 
   repeated(): string[] {
-    return this.#calls.map(({ name }) => name).sort().filter((name, at, all) => name === all[at - 1])
+    return this.#calls
+      .map(({ name }) => name)
+      .sort()
+      .filter((name, at, all) => name === all[at - 1])
   }
 
   expectOneKeyPerTool(): void {
@@ -118,7 +148,8 @@ export class ToolScene {
     yield '. '
     const tool = (question.endsWith('sub') ? ['search'] : plan)[round]
     const label = `${question} tool ${round}`
-    if (tool !== undefined) yield { tool, input: { query: label, to: 'bob', text: label, topic: `${question} sub` } }
+    if (tool !== undefined)
+      yield { tool, input: { query: label, to: 'bob', text: label, topic: `${question} sub` } }
   }
 
   async #tool(request: IncomingMessage): Promise<void> {
@@ -130,7 +161,10 @@ export class ToolScene {
     const call = { name, caller, key, atMs: performance.now() }
     this.#calls.push(call)
     const [agent, , ...place] = name.split(' ')
-    if (place.join(' ') === holds[Number(agent) % holds.length] && !this.held.some((each) => each.name === name))
+    if (
+      place.join(' ') === holds[Number(agent) % holds.length] &&
+      !this.held.some((each) => each.name === name)
+    )
       await new Promise<void>((release) => this.held.push({ ...call, release }))
   }
 }

@@ -42,7 +42,8 @@ export function openAgents(althing: Althing) {
 
       finish: (self, outcome: Outcome) => storeTurn(althing, self, outcome),
       endOutput: (self, { id, error }: Outcome) => outputOf(althing, self.id, id).end({ error }),
-      history: async (self) => [...(await self.list<Turn>('turns').slice(-50)), ...self.state.pending].filter(isFirstWithId),
+      history: async (self) =>
+        [...(await self.list<Turn>('turns').slice(-50)), ...self.state.pending].filter(isFirstWithId),
 
       async stop(self, id: string) {
         if (!self.state.pending.some((turn) => turn.id === id)) return
@@ -70,7 +71,10 @@ async function storeTurn(althing: Althing, self: Self, { id, answer, error }: Ou
   const shown = answer === undefined ? await outputOf(althing, self.id, id).read() : undefined
   answer ??= shown?.chunks.map((chunk) => (chunk.type === 'text-delta' ? chunk.delta : '')).join('') ?? ''
   self.list<Turn>('turns').push({ ...turn, answer, error })
-  self.set('pending', self.state.pending.filter((each) => each !== turn))
+  self.set(
+    'pending',
+    self.state.pending.filter((each) => each !== turn),
+  )
   // Tells follow the commit, so a browser that sees the end also finds the stored answer.
   self.tell(self.id, 'endOutput', { id, error })
   self.tell(self.id, 'startNext')

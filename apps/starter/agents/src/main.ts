@@ -30,8 +30,8 @@ app.get(agentPath, async ({ req, json }) => json(await agents.call(req.param('ag
 
 app.delete(agentPath, async ({ req, body }) => {
   const agent = req.param('agent')
-await agents.call(agent, 'forget')
-await agents.destroy(agent, { erase: true })
+  await agents.call(agent, 'forget')
+  await agents.destroy(agent, { erase: true })
   return body(null, 204)
 })
 
@@ -45,15 +45,22 @@ app.put(turnPath, bodyLimit({ maxSize: 10_000 }), async ({ req, text, body }) =>
 })
 
 app.get(turnPath, ({ req }) => {
-const format = req.query('format') === 'ai' ? 'ai' : 'events'
-return outputOf(althing, req.param('agent'), req.param('turn')).response(req.raw, { format })
+  const format = req.query('format') === 'ai' ? 'ai' : 'events'
+  return outputOf(althing, req.param('agent'), req.param('turn')).response(req.raw, { format })
 })
 
-app.post(`${turnPath}/approvals/:approval{[\\w-]+}/:decision{(?:approve|deny)}`, async ({ req, text, body }) => {
-const { agent, turn, approval, decision } = req.param()
-const outcome = await turns.sendSignal(`${agent}/${turn}`, approval, decision === 'approve', { key: approval }).catch(ignoreNotFound)
-return outcome === undefined || outcome === 'ended' ? text('This turn is not running', 409) : body(null, 204)
-})
+app.post(
+  `${turnPath}/approvals/:approval{[\\w-]+}/:decision{(?:approve|deny)}`,
+  async ({ req, text, body }) => {
+    const { agent, turn, approval, decision } = req.param()
+    const outcome = await turns
+      .sendSignal(`${agent}/${turn}`, approval, decision === 'approve', { key: approval })
+      .catch(ignoreNotFound)
+    return outcome === undefined || outcome === 'ended'
+      ? text('This turn is not running', 409)
+      : body(null, 204)
+  },
+)
 
 app.post(`${turnPath}/stop`, async ({ req, body }) => {
   await agents.call(req.param('agent'), 'stop', req.param('turn'))

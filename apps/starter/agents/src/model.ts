@@ -12,9 +12,22 @@ const model = createOpenAICompatible({ name: 'model', baseURL, apiKey: MODEL_API
 const system = 'You are a helpful assistant. Answer in plain text.'
 
 /** Calls the model once, and writes its reply as it arrives. Throws if it fails or stops halfway. */
-export async function askModel(messages: ModelMessage[], activeTools: ToolName[], { write, signal }: Omit<LiveOutput<UIMessageChunk>, 'flush'>) {
+export async function askModel(
+  messages: ModelMessage[],
+  activeTools: ToolName[],
+  { write, signal }: Omit<LiveOutput<UIMessageChunk>, 'flush'>,
+) {
   // The step retries and logs a failure, so `ai` need not.
-  const result = streamText({ model, system, messages, tools, activeTools, abortSignal: signal, maxRetries: 0, onError() {} })
+  const result = streamText({
+    model,
+    system,
+    messages,
+    tools,
+    activeTools,
+    abortSignal: signal,
+    maxRetries: 0,
+    onError() {},
+  })
   for await (const chunk of result.toUIMessageStream({ onError: String })) {
     if (chunk.type === 'error') throw new Error(chunk.errorText)
     write(chunk)

@@ -30,14 +30,16 @@ export async function startScriptedModel(script = echo) {
   async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const send = (choice: object) => response.write(`data: ${JSON.stringify({ choices: [choice] })}\n\n`)
     response.setHeader('content-type', 'text/event-stream')
-let calls = 0
+    let calls = 0
     for await (const content of script((await json(request)) as ChatRequest)) {
       if (response.closed) return
       if (typeof content === 'string') send({ delta: { content } })
-else {
-const call = { name: content.tool, arguments: JSON.stringify(content.input) }
-send({ delta: { tool_calls: [{ index: calls++, id: randomUUID(), type: 'function', function: call }] } })
-}
+      else {
+        const call = { name: content.tool, arguments: JSON.stringify(content.input) }
+        send({
+          delta: { tool_calls: [{ index: calls++, id: randomUUID(), type: 'function', function: call }] },
+        })
+      }
     }
     send({ delta: {}, finish_reason: calls > 0 ? 'tool_calls' : 'stop' })
     response.end('data: [DONE]\n\n')

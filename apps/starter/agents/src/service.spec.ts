@@ -14,25 +14,25 @@ import { type ChatRequest, type Script, startScriptedModel } from './scripted-mo
 async function* script({ messages }: ChatRequest): Script {
   const question = messages.at(-1)?.content
   yield `${messages.length} messages`
-if (question === 'mail') yield { tool: 'sendMail', input: { to: 'bob', text: 'hi' } }
-if (question === 'search') yield { tool: 'search', input: { query: 'owls' } }
-if (question?.startsWith('have ')) yield { tool: 'research', input: { topic: question.slice(5) } }
+  if (question === 'mail') yield { tool: 'sendMail', input: { to: 'bob', text: 'hi' } }
+  if (question === 'search') yield { tool: 'search', input: { query: 'owls' } }
+  if (question?.startsWith('have ')) yield { tool: 'research', input: { topic: question.slice(5) } }
   if (question === 'fail') throw await sleep(50, new Error('failed'))
   if (question === 'ramble') for (;;) yield await sleep(50, '.')
 }
 
 const toolCalls: unknown[] = []
 const toolServer = createServer((request, response) => {
-toolCalls.push(request.url)
-response.end('x'.repeat(1_100_000))
+  toolCalls.push(request.url)
+  response.end('x'.repeat(1_100_000))
 })
 await once(toolServer.listen(0, '127.0.0.1').unref(), 'listening')
 const TOOLS_URL = `http://127.0.0.1:${(toolServer.address() as AddressInfo).port}`
 
 async function readUntil({ body }: Response, pattern: RegExp): Promise<string | undefined> {
-let text = ''
-for await (const bytes of body ?? []) if (pattern.test((text += Buffer.from(bytes).toString()))) break
-return pattern.exec(text)?.[1]
+  let text = ''
+  for await (const bytes of body ?? []) if (pattern.test((text += Buffer.from(bytes).toString()))) break
+  return pattern.exec(text)?.[1]
 }
 
 await test('an agent', { timeout: 120_000 }, async (context) => {
@@ -57,34 +57,34 @@ await test('an agent', { timeout: 120_000 }, async (context) => {
 
   await context.test('goes on after a stopped turn, and reports a failed one', async () => {
     await ask('3', 'ramble')
-await readUntil(await call('/ada/turns/3'), /text-delta/)
+    await readUntil(await call('/ada/turns/3'), /text-delta/)
     await ask('4', 'fail')
     await call('/ada/turns/3/stop', 'POST')
     assert.match(await events('4'), /the model failed/)
     assert.equal((await history())[2]?.error, 'stopped')
   })
 
-await context.test('sends a mail only after an approval', async () => {
-for (const decision of ['deny', 'approve']) {
-await ask(decision, 'mail')
-const approval = await readUntil(await call(`/ada/turns/${decision}`), /"approvalId":"(.+?)"/)
-assert.deepEqual(toolCalls, [])
-await call(`/ada/turns/${decision}/approvals/${approval}/${decision}`, 'POST')
-assert.equal((await events(decision)).length > 1_100_000, decision === 'approve')
-}
-assert.deepEqual(toolCalls.splice(0), ['/sendMail'])
-})
+  await context.test('sends a mail only after an approval', async () => {
+    for (const decision of ['deny', 'approve']) {
+      await ask(decision, 'mail')
+      const approval = await readUntil(await call(`/ada/turns/${decision}`), /"approvalId":"(.+?)"/)
+      assert.deepEqual(toolCalls, [])
+      await call(`/ada/turns/${decision}/approvals/${approval}/${decision}`, 'POST')
+      assert.equal((await events(decision)).length > 1_100_000, decision === 'approve')
+    }
+    assert.deepEqual(toolCalls.splice(0), ['/sendMail'])
+  })
 
-await context.test('has a sub-agent, which cannot send mail', async () => {
-for (const task of ['search', 'mail']) await ask(task, `have ${task}`)
-assert.match(await events('mail'), /"output":"2 messages4 messages"/)
-assert.deepEqual(toolCalls, ['/search'])
-})
+  await context.test('has a sub-agent, which cannot send mail', async () => {
+    for (const task of ['search', 'mail']) await ask(task, `have ${task}`)
+    assert.match(await events('mail'), /"output":"2 messages4 messages"/)
+    assert.deepEqual(toolCalls, ['/search'])
+  })
 
   await context.test('can be listed and deleted', async () => {
     assert.deepEqual(await (await call('')).json(), ['ada'])
     await call('/ada', 'DELETE')
     assert.deepEqual(await history(), [])
-assert.doesNotMatch(await events('2'), /messages/)
+    assert.doesNotMatch(await events('2'), /messages/)
   })
 })

@@ -19,11 +19,19 @@ export type ToolName = keyof typeof tools
 export type ToolCall = StaticToolCall<typeof tools>
 
 /** A step can run twice, but with the same `key`. Pass it on, so that the service sends a mail only once. */
-export async function callService({ toolName, input }: ToolCall, { key, signal }: StepContext): Promise<string> {
+export async function callService(
+  { toolName, input }: ToolCall,
+  { key, signal }: StepContext,
+): Promise<string> {
   const { TOOLS_URL } = process.env
   if (!TOOLS_URL) return `${toolName} did nothing, because TOOLS_URL is not set.`
   const headers = { 'content-type': 'application/json', 'idempotency-key': key }
-  const response = await fetch(`${TOOLS_URL}/${toolName}`, { method: 'POST', headers, body: JSON.stringify(input), signal })
+  const response = await fetch(`${TOOLS_URL}/${toolName}`, {
+    method: 'POST',
+    headers,
+    body: JSON.stringify(input),
+    signal,
+  })
   if (!response.ok) throw new Error(`${toolName} failed with status ${response.status}`)
   return await response.text()
 }

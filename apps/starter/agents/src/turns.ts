@@ -68,7 +68,8 @@ export function openTurns(althing: Althing, finish: (agent: string, outcome: Out
     return await saga.step(call.toolName, (step) => callService(call, step), slowCall)
   }
 
-  const research = (saga: Saga, topic: string) => loop({ saga, tools: ['search'] }, [{ role: 'user', content: topic }])
+  const research = (saga: Saga, topic: string) =>
+    loop({ saga, tools: ['search'] }, [{ role: 'user', content: topic }])
   const researchers = althing.workflows.saga('research', research, worker)
   return althing.workflows.saga('turn', takeTurn, worker)
 }
@@ -78,7 +79,10 @@ async function isApproved(agent: Agent, { toolCallId }: ToolCall): Promise<boole
   const { saga } = agent
   const approvalId = saga.uuid()
   await show(agent, { type: 'tool-approval-request', toolCallId, approvalId })
-  const first = await saga.race({ decision: saga.waitFor<boolean>(approvalId), silence: saga.sleep('approval', '1h') })
+  const first = await saga.race({
+    decision: saga.waitFor<boolean>(approvalId),
+    silence: saga.sleep('approval', '1h'),
+  })
   return first.value === true
 }
 
