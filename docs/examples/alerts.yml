@@ -283,6 +283,28 @@ groups:
           summary: 'Queue {{ $labels.queue }} has jobs in its dead-letter queue'
           description: 'Run althing queues jobs {{ $labels.queue }} --state dead to see why the jobs failed. Then replay or purge them.'
           runbook_url: 'docs/operations/runbook.md#althingjobsdead'
+      - alert: AlthingDeadLetters
+        expr: max by (cluster) (althing_findings{check="dead-letters",severity="warning"}) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: 'Actors have dead letters'
+          description: 'Run althing doctor to find the actor type. Fix the cause, then run althing actors replay-all.'
+          runbook_url: 'docs/operations/runbook.md#althingdeadletters'
+      - alert: AlthingConsumersStalled
+        expr: max by (cluster) (althing_findings{check="consumer-lag",severity="warning"}) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: 'A consumer group has left a message unread for five minutes'
+          description: 'Run althing doctor to find the group. Check that its consumers run, and read their logs.'
+          runbook_url: 'docs/operations/runbook.md#althingconsumersstalled'
+      - alert: AlthingProcessFailing
+        expr: max by (cluster) (althing_findings{check="processes",severity="warning"}) > 0
+        for: 120s
+        labels: { severity: ticket }
+        annotations:
+          summary: 'Background work keeps failing in a process of the application'
+          description: 'Run althing doctor to see the process and its error.'
+          runbook_url: 'docs/operations/runbook.md#althingprocessfailing'
       - alert: AlthingStreamFailed
         expr: max by (cluster, stream) (althing_stream_failed) > 0
         labels: { severity: ticket }

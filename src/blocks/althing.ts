@@ -19,7 +19,7 @@ import { assertGuarantees, type Guarantee, missingGuarantees } from '../core/blo
 import { LeaseKeeper } from '../core/leases/lease-keeper.ts'
 import { type BlockName, type Blocks, blocks } from './services.ts'
 import type { BlockParts } from './service-parts.ts'
-import { masterKeysOf } from './config/adapters/config-keys.ts'
+import { nodeSecrets } from './config/adapters/config-keys.ts'
 import { credentialsOf, tlsOf } from '../engines/open/client-security.ts'
 import { ownLog, type ProgramLog } from './telemetry/adapters/own-log.ts'
 import type { ProgramLogs } from './telemetry/adapters/program-logs.ts'
@@ -29,13 +29,13 @@ import type { BlobPlace, PairedBlobs } from './files/adapters/paired-blobs.ts'
 import type { LogPlace, PairedLog } from './topics/adapters/paired-log.ts'
 import { plainCodec } from '../core/store/codecs.ts'
 import { TypedStore } from '../core/store/typed-store.ts'
-import { NodeAesGcm } from '../core/base/aes-gcm.ts'
 import { NodeDisk } from '../world/disk.ts'
 import { NodeHttpClient } from '../world/http-client.ts'
 import { simulatedPlace } from '../world/simulated-place.ts'
 import { declaredAdapters } from './declared-adapters.ts'
 import { openedStores } from '../core/block/opened-store.ts'
 import { checkHomes, type HomePlaces, HomeStores } from '../engines/open/home-stores.ts'
+import { FailureReports } from '../core/block/failure-reports.ts'
 
 /** Options for {@link open}. */
 export interface OpenOptions extends EngineOptions {
@@ -246,6 +246,7 @@ export class Althing {
   readonly #made = new Map<BlockName, { close(): Promise<void> }>()
   /** Consoles, which close with the blocks. */
   readonly #attached = new Set<{ close(): Promise<void> }>()
+  #failures: FailureReports | undefined
   #notices: AcceptanceNotices | undefined
   readonly #tracing: { close(): Promise<void> } | undefined
   readonly #overloadReports: { close(): Promise<void> }
@@ -295,7 +296,7 @@ export class Althing {
       keeper: new LeaseKeeper(raw, world, { maxStall: maxStallMsOf(options) }),
       accept: options.accept ?? [],
       program: simulatedPlace()?.name ?? thisProgram,
-      secrets: () => ({ cipher: new NodeAesGcm(), keys: masterKeysOf(options.configKeys) }),
+      secrets: () => nodeSecrets(options.configKeys, world.logger),
       http: simulatedPlace()?.http ?? new NodeHttpClient(),
       openMachine:
         world.isSimulated === true
@@ -336,6 +337,7 @@ export class Althing {
     }
     const made = detached(() => service.create(this.#parts))
     if (this.#closing !== undefined) void made.close()
+    else this.#failures ??= new FailureReports(this.#parts)
     return made
   }
 
@@ -426,6 +428,7 @@ export class Althing {
   }
 
   async #close(): Promise<void> {
+    this.#failures?.close()
     const made = [...this.#made.values()].reverse()
     await Promise.allSettled(
       [...this.#attached, ...made, this.#notices, this.#overloadReports].map(async (each) => each?.close()),

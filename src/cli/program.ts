@@ -32,6 +32,7 @@ export const commandLoaders: Readonly<Record<string, () => Promise<Register>>> =
   backup: async () => (await import('./store/backup-command.ts')).registerBackupCommand,
   restore: async () => (await import('./store/restore-command.ts')).registerRestoreCommand,
   migrate: async () => (await import('./store/migrate-command.ts')).registerMigrateCommand,
+  unseal: async () => (await import('./store/migrate-command.ts')).registerUnsealCommand,
   'transfer-leader': async () =>
     (await import('./cluster/transfer-leader-command.ts')).registerTransferLeaderCommand,
   drain: async () => (await import('./cluster/drain-command.ts')).registerDrainCommand,
@@ -55,6 +56,7 @@ const headings: Readonly<Record<string, readonly string[]>> = {
     'backup',
     'restore',
     'migrate',
+    'unseal',
     'transfer-leader',
     'drain',
   ],

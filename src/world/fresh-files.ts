@@ -76,6 +76,21 @@ export class FreshFiles<Value> {
   }
 }
 
+/** Throws what `readPlainFile` or `make` throws. */
+export function freshFile<Value>(
+  path: string,
+  make: (text: string) => Value,
+  logger: Logger,
+): FreshFiles<Value> {
+  const first = [readPlainFile(path)]
+  return new FreshFiles(
+    [path],
+    ([text = '']) => make(text),
+    logger,
+    () => first.pop() ?? readPlainFile(path),
+  )
+}
+
 function stampOf(paths: readonly string[]): string {
   return paths
     .map((path) => {

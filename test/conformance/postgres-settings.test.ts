@@ -10,11 +10,11 @@ import { PostgresServer, postgresUnavailable, query } from '../engines/servers/p
 import { TcpProxy } from '../engines/servers/tcp-proxy.ts'
 import { warnedWorld } from '../engines/warned-world.ts'
 
-/** Shortens the waits of 30 seconds or more that a caller awaits. */
+/** Shortens the waits of 10 seconds or more that a caller awaits. */
 function impatient(world: World): World {
   const timers: World['timers'] = {
     after: (ms, run, isAwaited) =>
-      world.timers.after(isAwaited === true && ms >= 30_000 ? 1_000 : ms, run, isAwaited),
+      world.timers.after(isAwaited === true && ms >= 10_000 ? 1_000 : ms, run, isAwaited),
     immediate: (run) => world.timers.immediate(run),
   }
   return { ...world, timers }

@@ -46,8 +46,15 @@ describe.skipIf(postgresUnavailable())('from PostgreSQL', () => {
       expect(await migrate(kafka.url, '--cut-over')).toContain('althing streams remove')
       await before.streams.remove('j')
       await before.topics.topic('out').remove()
-      expect(await migrate(kafka.url, '--dry-run')).toContain('Would move 2 topics')
+      await using platform = await open('memory:', { log: kafka.url, timeout })
+      const prepared = platform.topics.topic('t', { retention: { time: '1h' } })
+      await prepared.describe()
+      expect(await migrate(kafka.url, '--dry-run')).toMatch(
+        /Would move 2 topics[^]*SQL transactions[^]*t has a shorter retention/,
+      )
       expect(await migrate(kafka.url, '--cut-over')).toContain('Moved 2 topics with 24 messages')
+      expect(JSON.stringify(await prepared.describe())).toContain('3600000')
+      await expect(topic.publish('late')).rejects.toThrow(`moved to ${kafka.url}`)
       expect(await migrate(kafka.url, '--cut-over')).toContain('already has a topic')
       expect(await migrate(kafka.url, '--cut-over', '--replace')).toContain('Moved 2 topics')
       await postgres.query(
@@ -76,6 +83,8 @@ describe.skipIf(postgresUnavailable())('from PostgreSQL', () => {
       await before.files.write('/late', 'y')
       await before.close()
       expect(await migrate(url, '--cut-over')).toContain('From now on')
+      await using late = await open(postgres.url, { timeout })
+      await expect(late.files.write('/lost', 'z')).rejects.toThrow('moved to s3://')
       await postgres.query(
         'set search_path = althing; truncate blob_keys, blob_contents, blob_chunks, blob_uploads, blob_parts',
       )

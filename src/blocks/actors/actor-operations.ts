@@ -6,10 +6,11 @@ import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
 import { listActors, readLayout } from './actor-listing.ts'
 import { readKnownKind, readOverview } from './actor-overview.ts'
 import type { ActorHomeOverview, ActorHostOverview, ActorKindOverview } from './actor-types.ts'
-import { listDeadLetters, resolveDeadLetter } from './dead-letters.ts'
+import { listDeadLetters, resolveDeadLetter, resolveDeadLetters } from './dead-letters.ts'
 import type { ActorDeadLetter } from './effect-types.ts'
 import { readActor, requestDestroy, tellsReadMax } from './stored-actor.ts'
 import { mainHome } from './homes/home-map.ts'
+import { counted } from '../../core/base/counted.ts'
 
 export const about = 'inspect and destroy actors, replay their dead letters, and spread them over stores'
 
@@ -121,6 +122,27 @@ const onDeadLetter = (action: 'replay' | 'drop', summary: string, done: string) 
     answer: z.object({ id: z.string() }),
     run: (desk, { name, id }, call) => resolveDeadLetter(desk, name, id, action, call).then(() => ({ id })),
     show: ({ id }) => `${done} ${id}\n`,
+  })
+
+const onDeadLetters = (action: 'replay' | 'drop', summary: string, done: string) =>
+  change({
+    summary,
+    input: {
+      name,
+      prefix: page.prefix,
+      contains: text(256)
+        .optional()
+        .describe('only letters with this text in their id, target, input or error'),
+      limit: wholeFrom(1, 100_000).default(10_000).describe('maximum number of dead letters to change'),
+      dryRun: z.boolean().optional().describe('show how many dead letters match, without changing them'),
+    },
+    answer: z.object({
+      ids: z.array(z.string()),
+      isAll: z.boolean().describe('false if more letters match'),
+    }),
+    run: (desk, selection, call) => resolveDeadLetters(desk, selection, action, call),
+    show: ({ ids, isAll }, { dryRun }) =>
+      `${dryRun === true ? `would ${action}` : done} ${counted(ids.length, 'dead letter')}${isAll ? '' : '; there are more (see --limit)'}\n`,
   })
 
 const unreadHomes = ({ name: type, homes = [] }: Pick<ActorKindOverview, 'name' | 'homes'>): string[] =>
@@ -257,4 +279,6 @@ export const operations = {
   }),
   replay: onDeadLetter('replay', 'queue a dead letter again, with a fresh set of attempts', 'queued'),
   drop: onDeadLetter('drop', 'delete a dead letter', 'dropped'),
+  replayAll: onDeadLetters('replay', 'queue all matching dead letters again', 'queued'),
+  dropAll: onDeadLetters('drop', 'delete all matching dead letters', 'dropped'),
 }

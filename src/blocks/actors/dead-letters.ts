@@ -69,9 +69,20 @@ export async function resolveDeadLetter(
   action: 'replay' | 'drop',
   call?: CallOptions,
 ): Promise<void> {
-  const [actor, order] = splitId('id', id)
+  const letter = splitId('id', id)
   const { keys, partitions, homes } = await readLayout(access.store, name, call)
-  const locator = new Locator(access, keys, homes)
+  if (await resolve({ partitions, locator: new Locator(access, keys, homes) }, letter, action, call)) return
+  throw refusal('not-found', `the actor type '${name}' has no dead letter '${id}'`, { name, id })
+}
+
+/** False if the letter is gone. */
+async function resolve(
+  { partitions, locator }: { readonly partitions: number; readonly locator: Locator },
+  [actor, order]: readonly [string, string],
+  action: 'replay' | 'drop',
+  call?: CallOptions,
+): Promise<boolean> {
+  const { keys } = locator
   const partition = partitionOf(actor, partitions)
   const both = [
     keys.of('dead', partition, `${actor}\t${order}`),
@@ -79,18 +90,46 @@ export async function resolveDeadLetter(
   ]
   const found = await locator.txn(partition, { then: both.map((key) => ({ op: 'range', key })) }, call)
   const [[summary], [record]] = [kvsOf(found), kvsOf(found, 1)]
-  if (summary !== undefined && record !== undefined) {
-    const then = both.map(deleteKey)
-    if (action === 'replay')
-      then.push({
-        op: 'put',
-        key: keys.of(recordIn<Summary>(summary).tray, partition, order),
-        value: record.value,
-      })
-    const compare = [{ target: 'value', key: summary.key, op: '=', value: summary.value }] as const
-    if ((await locator.txn(partition, { compare, then }, call)).succeeded) return
+  if (summary === undefined || record === undefined) return false
+  const then = both.map(deleteKey)
+  if (action === 'replay')
+    then.push({
+      op: 'put',
+      key: keys.of(recordIn<Summary>(summary).tray, partition, order),
+      value: record.value,
+    })
+  const compare = [{ target: 'value', key: summary.key, op: '=', value: summary.value }] as const
+  return (await locator.txn(partition, { compare, then }, call)).succeeded
+}
+
+interface Selection extends Pick<ActorPageOptions, 'prefix'> {
+  readonly name: string
+  readonly contains: string | undefined
+  readonly limit: number
+  readonly dryRun: boolean | undefined
+}
+
+/** Takes each actor's letters in order. One that fails again keeps its id, so it is not replayed twice. */
+export async function resolveDeadLetters(
+  access: HomeAccess,
+  { name, prefix, contains = '', limit, dryRun }: Selection,
+  action: 'replay' | 'drop',
+  { signal, timeoutMs }: CallOptions,
+): Promise<{ ids: string[]; isAll: boolean }> {
+  const call = { signal, timeoutMs }
+  const layout = await readLayout(access.store, name, call)
+  const place = { ...layout, locator: new Locator(access, layout.keys, layout.homes) }
+  const ids: string[] = []
+  for (let after: string | undefined; ; ) {
+    const page = await listDeadLetters(access, name, { ...call, prefix, after, limit: 1_000 })
+    for (const { id, target, input, error } of page) {
+      if (![id, target, input, error].some((text) => text.includes(contains))) continue
+      if (ids.length === limit) return { ids, isAll: false }
+      if (dryRun === true || (await resolve(place, splitId('id', id), action, call))) ids.push(id)
+    }
+    after = page.at(-1)?.id
+    if (after === undefined) return { ids, isAll: true }
   }
-  throw refusal('not-found', `the actor type '${name}' has no dead letter '${id}'`, { name, id })
 }
 
 function splitId(field: string, id: string): [actor: string, order: string] {

@@ -43,7 +43,7 @@ export async function summaryOf(link: QueueLink, call: CallOptions): Promise<Que
   const [{ nowMs, counts, retrying, prioritized, isPaused }, members, inbox, old] = await Promise.all([
     link.status(call),
     store.range(keys.range('members'), call),
-    store.range({ ...keys.range('inbox'), limit: lookMax }, call),
+    store.range({ ...keys.range('inbox'), limit: lookMax, skipCount: true }, call),
     oldWorkersOf(link, call),
   ])
   const queries: JobQuery[] = openStates
@@ -59,6 +59,8 @@ export async function summaryOf(link: QueueLink, call: CallOptions): Promise<Que
     (page) => page.jobs,
   )
   const unmoved = inbox.kvs.map(({ value }) => headerOf<JobHeader>(value))
+  const rest = inbox.more ? await store.range({ ...keys.range('inbox'), countOnly: true }, call) : undefined
+  const inInbox = Math.max(unmoved.length, rest?.count ?? 0)
   const due = first.filter((job) => isPostponed(job) && job.atMs <= nowMs).length
   const early = unmoved.filter(({ notBeforeMs = 0 }) => notBeforeMs > nowMs).length
   const sinceMs = Math.min(
@@ -68,7 +70,7 @@ export async function summaryOf(link: QueueLink, call: CallOptions): Promise<Que
   const [oldest] = byCreation(members.kvs)
   return {
     name: keys.name,
-    waiting: counts.waiting - retrying.waiting + counts.blocked + due + inbox.count - early,
+    waiting: counts.waiting - retrying.waiting + counts.blocked + due + inInbox - early,
     delayed: Math.max(0, counts.delayed - retrying.delayed - due) + early,
     active: counts.active,
     retrying: retrying.waiting + retrying.delayed,

@@ -2,7 +2,7 @@ import { handlerContext } from '../../core/block/handler-context.ts'
 import { LinkedSignal } from '../../core/base/any-signal.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { failureText } from '../../core/base/failure-text.ts'
-import { isPermanent, loopFailed } from '../../core/contracts/background-failure.ts'
+import { isPermanent, loopFailed, noteFailure } from '../../core/contracts/background-failure.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { TopicAccess } from './topic-access.ts'
@@ -68,6 +68,7 @@ export class Runner {
         const isRepeated = this.#failure !== undefined && failureText(this.#failure) === text
         this.#failure = error
         const message = `${what} failed; retrying`
+        noteFailure(world.logger, message, error)
         if (isPermanent(error)) await loopFailed(world, signal, message, error, subject)
         else if (!isRepeated) logUserError(world, 'warn', message, error, subject)
       }

@@ -7,7 +7,7 @@ import { examineStore } from '../../server/diagnosis/examine-store.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { withKnownAges } from '../../server/diagnosis/finding-ages.ts'
-import { type Finding, ok, type Severity, warning } from '../../server/diagnosis/finding.ts'
+import { type Finding, ok, type Severity, warning, workChecks } from '../../server/diagnosis/finding.ts'
 import { leaderAmong, type MemberAnswer } from '../../server/diagnosis/member-answer.ts'
 import { withContents } from '../../server/diagnosis/space-findings.ts'
 import { workerVersions } from '../../server/diagnosis/process-versions.ts'
@@ -22,12 +22,14 @@ import { measureDiskSync } from './measure-disk.ts'
 import { openNode } from '../open-node.ts'
 import { print } from '../output.ts'
 import { withSlowProgress } from '../progress.ts'
-import { commandWorld, targetUrl, withStore } from '../target.ts'
+import { commandWorld, targetUrl } from '../target.ts'
 import { declared } from '../../blocks/declared.ts'
+import { processFindings, workFindings } from '../../server/diagnosis/work-findings.ts'
+import { withDesk } from '../command-desk.ts'
 
 const takes = {
   '--data <folder>': ['measure the speed of the disk in this folder', './data'],
-  '--strict': 'exit code 3 if there are only warnings',
+  '--strict': 'exit code 3 if there are only warnings, not counting dead letters and other stuck work',
 } as const
 
 type DoctorOptions = Typed<typeof takes>
@@ -63,10 +65,11 @@ async function knownFindings(world: World, members: readonly MemberAnswer[]): Pr
 /** Whatever the engine, unless it is a cluster of ours, whose nodes can be asked for more. */
 async function examineEngine(world: World, url: string, options: DoctorOptions): Promise<Finding[]> {
   const ofStore = () =>
-    withStore({ ...options, url }, async (althing) => [
-      ...(await examineStore(althing.raw, althing.world)),
-      ...(await examineHomes(althing.raw, world)),
-      ...(await examineWorkers(althing.raw)),
+    withDesk({ ...options, url }, async (desk) => [
+      ...(await examineStore(desk.store, desk.world)),
+      ...(await examineHomes(desk.store, world)),
+      ...(await examineWorkers(desk.store)),
+      ...(await workFindings(desk)),
     ])
   return bySeverity(await examineServer(url, world, ofStore, { isThorough: true }))
 }
@@ -76,7 +79,10 @@ function examineWorkers(store: Store): Promise<Finding[]> {
   const unread = (error: unknown) => [
     ok('version', `hosts and workers were not checked: ${errorText(error)}`),
   ]
-  return workerVersions(store).then(workerFindings, unread)
+  return Promise.all([workerVersions(store).then(workerFindings), processFindings(store).catch(unread)]).then(
+    (all) => all.flat(),
+    unread,
+  )
 }
 
 /** The state of each home, and whatever is wrong with its server. */
@@ -112,8 +118,9 @@ async function examineCluster(world: World, url: string, options: DoctorOptions)
   })
   const { members } = examination
   const ofWorkers = leaderAmong(members) && (await readStore(url, world, examineWorkers))
+  const ofWork = ofWorkers && (await withDesk({ url, json: true }, workFindings).catch(() => []))
   const ofNodes = withKnownAges(diagnose(examination), await knownFindings(world, members))
-  const findings = bySeverity([...ofNodes, ...(ofWorkers ?? [])])
+  const findings = bySeverity([...ofNodes, ...(ofWorkers ?? []), ...(ofWork ?? [])])
   const space = leaderAmong(members)?.operations?.store
   const quotaBytes = space?.shardQuotaBytes ?? space?.quotaBytes
   if (quotaBytes === undefined) return findings
@@ -161,7 +168,8 @@ async function doctor(options: DoctorOptions): Promise<void> {
   const isCluster = url.startsWith('althing:')
   const findings = await (isCluster ? examineCluster : examineEngine)(world, url, options)
   await print(options.json, { findings }, formatFindings(findings))
-  const has = (wanted: Severity): boolean => findings.some(({ severity }) => severity === wanted)
+  const has = (wanted: Severity): boolean =>
+    findings.some(({ severity, check }) => severity === wanted && !workChecks.some((each) => each === check))
   if (has('problem')) process.exitCode = 1
   else if (options.strict === true && has('warning')) process.exitCode = 3
 }

@@ -11,11 +11,15 @@ import { folderOf, isZooKeeperUrl } from '../../engines/open/open-engine.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { print } from '../output.ts'
 import { countingProgress } from '../progress.ts'
-import { commandWorld, openStore } from '../target.ts'
+import { commandWorld, openStore, withRawStore } from '../target.ts'
 import { untilStopped } from '../until-stopped.ts'
 import { clusterLeftovers } from './cluster-leftovers.ts'
 import { holdsOnlyPart, migratePart } from './migrate-part.ts'
 import { formatPlan, type MigrationWording, storeWording, zooKeeperWording } from './migration-wording.ts'
+import { lostCapabilities } from '../../server/migration/lost-capabilities.ts'
+import { placeName } from '../../core/base/url-text.ts'
+import { setSeals } from '../../server/migration/sealing.ts'
+import { openedStores } from '../../core/block/opened-store.ts'
 
 const takes = {
   '<from>': 'URL of the current store, or zookeeper://HOST:PORT,HOST:PORT',
@@ -25,8 +29,9 @@ const takes = {
   '--replace': 'replace existing keys of the new store in the migrated range',
   '--without-topics': 'move only keys; the messages of topics stay where they are',
   '--without-blobs': 'leave blobs and file contents where they are; the old store must never be used again',
-  '--dry-run': 'list what would move and what would stay, and change nothing',
+  '--dry-run': 'list what would move, what would stay and which guarantees would be lost, and change nothing',
   '--cut-over': 'finish the move, after all writes to the old store have stopped',
+  '--seal': 'with --cut-over, make the old store refuse writes and name the new one',
   '--json': 'print JSON',
 } as const
 
@@ -37,6 +42,19 @@ type Move = Pick<Migration, 'reached' | 'follow' | 'cutOver'>
 export function registerMigrateCommand(program: Command): void {
   const about = 'move a store to another engine while it is in use; finish with --cut-over'
   addCommand(program, 'migrate', { about, isLocal: true, takes, run: migrate })
+}
+
+/** `althing unseal URL` */
+export function registerUnsealCommand(program: Command): void {
+  addCommand(program, 'unseal', {
+    about: 'let a store accept writes again after a move; it lacks all that was written to the new place',
+    isLocal: true,
+    takes: { '<url>': 'URL of the old store', '--json': 'print JSON' } as const,
+    async run({ url, json }) {
+      await withRawStore({ url, json }, (store) => setSeals(store, {}))
+      await print(json, { isSealed: false }, 'The store accepts writes. Restart the processes that use it.\n')
+    },
+  })
 }
 
 async function migrate(options: MigrateOptions): Promise<void> {
@@ -75,6 +93,7 @@ async function fromStore(from: Althing, to: Althing, options: MigrateOptions): P
     replace: options.replace === true,
     withoutTopics: options.withoutTopics === true,
     withoutBlobs: options.withoutBlobs === true,
+    seal: options.seal === true ? nameOfStore(options.to) : undefined,
   }
   const leftovers = async () => [
     ...(await clusterLeftovers(from, options.from, options.to)),
@@ -83,10 +102,29 @@ async function fromStore(from: Althing, to: Althing, options: MigrateOptions): P
   if (options.dryRun === true) {
     const { stays, ...moves } = await Migration.plan(move)
     const plan = { ...moves, stays: [...(await leftovers()), ...stays] }
-    return await print(options.json, plan, formatPlan(plan))
+    const lost = lostGuarantees(from, to, options)
+    return await print(options.json, { ...plan, lost }, formatPlan(plan, lost))
   }
   const others = options.cutOver === true ? await leftovers() : []
   await run(options, storeWording, (progressed) => Migration.begin({ ...move, progressed }), others)
+}
+
+function nameOfStore(url: string): string {
+  const store = /[?&]((?:schema|prefix|shards|group)=[\w.:-]+)(&|$)/.exec(url)?.[1]
+  return placeName(url) + (store === undefined ? '' : `?${store}`)
+}
+
+function lostGuarantees({ raw: from }: Althing, { raw: to }: Althing, urls: MigrateOptions): string[] {
+  const isStandIn = openedStores.get(to)?.url !== urls.to
+  const durability = isStandIn
+    ? urls.to.startsWith('althing:')
+      ? 'quorum-disk'
+      : 'disk'
+    : to.capabilities.durability
+  const lost = lostCapabilities(from.capabilities, { ...to.capabilities, durability })
+  if (urls.from.startsWith('postgres') && placeName(urls.from) !== placeName(urls.to))
+    lost.push('jobs, workflows and messages can no longer join SQL transactions in the old database')
+  return lost
 }
 
 async function homesLeft({ raw }: Althing): Promise<string[]> {
@@ -100,6 +138,7 @@ async function homesLeft({ raw }: Althing): Promise<string[]> {
 async function fromZooKeeper(options: MigrateOptions, world: World): Promise<void> {
   if (options.dryRun === true)
     throw invalidArgument('--dry-run', true, 'left out when the source is ZooKeeper')
+  if (options.seal === true) throw invalidArgument('--seal', true, 'left out when the source is ZooKeeper')
   const { sourceSettingsOf } = await import('../../compat/zookeeper/source/source-settings.ts')
   const { ZooKeeperMigration } = await import('../../compat/zookeeper/source/zookeeper-migration.ts')
   const from = sourceSettingsOf(options.from, options.prefix, process.env)

@@ -8,10 +8,15 @@ import { isKafkaUrl } from '../../engines/open/open-engine.ts'
 import { BlobMover } from '../../server/migration/blob-mover.ts'
 import { receiptsPrefix } from '../../server/migration/marker.ts'
 import { print } from '../output.ts'
+import { formatLost } from './migration-wording.ts'
+import { placeName } from '../../core/base/url-text.ts'
+import { forwardingNote, sealBefore } from '../../server/migration/sealing.ts'
+import type { Sealed } from '../../server/migration/log-mover.ts'
+import { errorText } from '../../core/base/error-text.ts'
 
 interface PartOptions
   extends Partial<
-    Record<'replace' | 'dryRun' | 'cutOver' | 'json' | 'withoutTopics' | 'withoutBlobs', boolean>
+    Record<'replace' | 'dryRun' | 'cutOver' | 'seal' | 'json' | 'withoutTopics' | 'withoutBlobs', boolean>
   > {
   readonly to: string
   readonly prefix?: string
@@ -33,6 +38,24 @@ export async function migratePart(from: Althing, options: PartOptions): Promise<
   await (isKafkaUrl(options.to) ? moveTopics : moveBlobs)(from, options)
 }
 
+/** Without `--seal`, a role that may move the data but not seal it still finishes. */
+function sealing(store: Althing['raw'], part: 'log' | 'blobs', { to, seal }: PartOptions): Sealed {
+  const what = `this store's ${part === 'log' ? 'topics' : 'files and blobs'} have`
+  const note = forwardingNote(what, placeName(to), `open the store with the option ${part}`)
+  return async (finish) => {
+    let finishing: Promise<void> | undefined
+    await sealBefore(store, { [part]: note }, () => (finishing = finish())).catch((error: unknown) => {
+      if (finishing !== undefined || seal === true) throw error
+      warnUnsealed(errorText(error))
+      return finish()
+    })
+  }
+}
+
+function warnUnsealed(reason: string): void {
+  process.stderr.write(`althing: the old place is not sealed, and still accepts writes: ${reason}\n`)
+}
+
 async function moveTopics({ raw, world }: Althing, options: PartOptions): Promise<void> {
   const { dryRun = false, replace = false } = options
   if (!dryRun && options.cutOver !== true)
@@ -48,12 +71,12 @@ async function moveTopics({ raw, world }: Althing, options: PartOptions): Promis
   const place = await declared('desk').pairedLog(options.to, world)
   const log = await place.openLog()
   try {
-    const moved = await mover.handOver(log, dryRun)
+    const moved = await mover.handOver(log, dryRun ? undefined : sealing(raw, 'log', options))
     const topics = counted(moved.topics.length, 'topic')
     const text = dryRun
       ? `Would move ${topics}: ${moved.topics.join(', ')}\n`
       : `Moved ${topics} with ${counted(moved.messages ?? 0, 'message')}. From now on, open the store with the option log.\n`
-    await print(options.json, moved, text)
+    await print(options.json, moved, text + formatLost(moved.lost))
   } finally {
     await Promise.all([mover.rest(), log.close()])
     await place.close()
@@ -70,13 +93,19 @@ async function moveBlobs({ raw, world }: Althing, options: PartOptions): Promise
     await mover.check(!isResumed && options.replace !== true)
     if (options.dryRun === true) {
       const { count, bytes } = await mover.count()
-      return await print(options.json, { blobs: count, bytes }, `Would move ${counted(count, 'blob')}.\n`)
+      const lost = await mover.lost()
+      const text = `Would move ${counted(count, 'blob')}.\n${formatLost(lost)}`
+      return await print(options.json, { blobs: count, bytes, lost }, text)
     }
     const { blobs, bytes } = await mover.pass(true)
     let next = 'To finish, stop your applications and run this command with --cut-over.'
     if (options.cutOver === true) {
-      if ((await mover.pass(false)).differences > 0)
-        throw refusal('conflict', 'blobs changed during the cut-over: stop all writers, and try again')
+      const verify = async (): Promise<void> => {
+        if ((await mover.pass(false)).differences > 0)
+          throw refusal('conflict', 'blobs changed during the cut-over: stop all writers, and try again')
+      }
+      if (mover.isShared) warnUnsealed('another store keeps its files there')
+      await (mover.isShared ? verify() : sealing(raw, 'blobs', options)(verify))
       await raw.txn({ then: [{ op: 'delete', ...prefixRange(receiptsPrefix) }] })
       next = 'From now on, open the store with the option blobs.'
     }

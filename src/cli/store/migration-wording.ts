@@ -39,7 +39,10 @@ export const zooKeeperWording: MigrationWording<ZooKeeperProgress['step']> = {
   report: formatTreeReport,
 }
 
-export function formatPlan({ blocks, topics, jobs, blobs, stays }: MigrationPlan): string {
+export function formatPlan(
+  { blocks, topics, jobs, blobs, stays }: MigrationPlan,
+  lost: readonly string[],
+): string {
   const rows = blocks.map(({ name, keys, expiring, bytes }) => [name, keys, expiring, formatBytes(bytes)])
   return [
     rows.length === 0
@@ -49,8 +52,13 @@ export function formatPlan({ blocks, topics, jobs, blobs, stays }: MigrationPlan
     formatList('Topics that would move', topics),
     blobs.count === 0 ? '' : `Blobs that would move: ${blobs.count} (${formatBytes(blobs.bytes)}).\n`,
     formatList('Would stay behind', stays),
+    formatLost(lost),
     'This was a dry run. Nothing has changed.\n',
   ].join('')
+}
+
+export function formatLost(lost: readonly string[]): string {
+  return formatList('Guarantees lost in the move', lost)
 }
 
 function formatList(title: string, items: readonly string[]): string {

@@ -10,6 +10,8 @@ import type { StoreCommand } from '../../core/model/types.ts'
 import { checkRequest, type RequestLimits, requestLimits } from './request-limits.ts'
 import { Reserve } from './reserve.ts'
 import { type ReserveShare, withoutBlocks } from '../../core/contracts/store-reserve.ts'
+import { breaksSeal, sealedError, sealKey, sealsIn } from '../../core/contracts/seals.ts'
+import { blobsPrefix } from '../../core/contracts/file-marks.ts'
 
 /**
  * Limits that the leader enforces before a write enters the log. Nodes can safely have different values for a
@@ -131,7 +133,8 @@ export class StoreAdmission {
       const problem = checkRequest(command, this.#limits)
       if (problem !== undefined) return problem
     }
-    const problem = this.#leaseProblem(command) ?? this.#spaceProblem(command, dataBytes)
+    const problem =
+      this.#sealProblem(command) ?? this.#leaseProblem(command) ?? this.#spaceProblem(command, dataBytes)
     // A repeat is answered with the reply of the first copy, and adds nothing.
     return problem === undefined || this.#model.isRepeat(command) ? undefined : problem
   }
@@ -147,6 +150,19 @@ export class StoreAdmission {
   #usedBytes(): number {
     const { bytes, historyBytes } = this.#model.stats
     return bytes - Math.min(historyBytes, freeHistoryShare * this.quotaBytes)
+  }
+
+  /** A cluster lists its blobs in keys. Their upkeep goes on under either seal. */
+  #sealProblem(command: GrowingCommand): AlthingError | undefined {
+    const kv = this.#model.get(sealKey)
+    if (kv === undefined || command.type !== 'txn') return undefined
+    const { store, blobs } = sealsIn(kv)
+    for (const { op, key } of [...command.then, ...command.else].filter(breaksSeal)) {
+      if (store !== undefined && !key.startsWith(blobsPrefix)) return sealedError(store)
+      if (blobs !== undefined && op === 'put' && key.startsWith(`${blobsPrefix}objects/`))
+        return sealedError(blobs)
+    }
+    return undefined
   }
 
   #spaceProblem(command: GrowingCommand, dataBytes: number): AlthingError | undefined {

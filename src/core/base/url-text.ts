@@ -2,3 +2,9 @@
 export function withoutCredentials(url: string): string {
   return url.replace(/\/\/.*@/s, '//***@')
 }
+
+/** A password may be in the login or in the query, and may contain `@` or `?`. If that is ambiguous, only the scheme is left. */
+export function placeName(url = 'store'): string {
+  if (url.startsWith('file:')) return url
+  return /\?.*@/s.test(url) ? url.replace(/\/\/.*/s, '') : url.replace(/\/\/.*@/s, '//').replace(/\?.*/s, '')
+}

@@ -1,5 +1,6 @@
 import type { Store } from '../contracts/store.ts'
 import type { Desk } from './operation.ts'
+import type { Logger } from '../contracts/world.ts'
 
 /** Takes one OTLP request, encoded as protocol buffers. */
 export type Collector = (signal: 'traces' | 'logs' | 'metrics', body: Uint8Array) => Promise<unknown>
@@ -17,3 +18,6 @@ export interface OpenedStore {
 
 /** Kept beside the stores, so that none of this is public, and logging a store prints no password. */
 export const openedStores = new WeakMap<Store, OpenedStore>()
+
+/** Where the engine of each home reports its background failures. */
+export const homeLoggers = new WeakMap<Store, Logger>()

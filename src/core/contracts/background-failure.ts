@@ -13,6 +13,8 @@ interface Streak {
   warnedMs: number | undefined
 }
 
+export type FailureListener = (message: string, error: unknown, subject: Subject) => void
+
 const permanent: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'permission-denied',
   'unauthenticated',
@@ -36,6 +38,19 @@ const maxStreaks = 1_000
 
 /** Kept with the logger, so that a thousand loops in one outage write one line. */
 const streaksByLogger = new WeakMap<Logger, Map<string, Streak>>()
+
+const listenersByLogger = new WeakMap<Logger, Set<FailureListener>>()
+
+/** These hear of every background failure that belongs in this log, even if no line is due. */
+export function failureListeners(logger: Logger): Set<FailureListener> {
+  if (!listenersByLogger.has(logger)) listenersByLogger.set(logger, new Set())
+  return listenersByLogger.get(logger) as Set<FailureListener>
+}
+
+/** Counts a failure towards the process's health report, without logging it. */
+export function noteFailure(logger: Logger, message: string, error: unknown, subject: Subject = {}): void {
+  for (const listener of listenersByLogger.get(logger) ?? []) listener(message, error, subject)
+}
 
 /** Only an operator can fix this error. A loop that has a waiting caller must pass it on. */
 export function isPermanent(error: unknown): boolean {
@@ -65,6 +80,7 @@ export function reportFailure(
       : !isPermanent(error) && nowMs - streak.warnedMs >= reminderMs
   if (isDue) streak.warnedMs = nowMs
   logger.log(isDue ? 'warn' : 'debug', message, { ...subject, code, error: failureText(error) })
+  noteFailure(logger, message, error, subject)
   return isPermanent(error) ? Math.min(maxRecheckMs, nowMs - streak.firstMs) : 0
 }
 

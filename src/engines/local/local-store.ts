@@ -46,6 +46,7 @@ import type { Watcher } from '../../cluster/store/watch-hub.ts'
 import { WatchStream } from '../../cluster/store/watch-stream.ts'
 import type { EngineAdapters, LocalBlobs, LocalLogs } from '../engine-adapters.ts'
 import type { GroupObserver } from '../../cluster/replication/group-shell-options.ts'
+import { sealKey, sealsIn, withSeal } from '../../core/contracts/seals.ts'
 
 /** Options for a store that is embedded in this process. */
 export interface LocalStoreOptions {
@@ -296,7 +297,7 @@ export class LocalStore extends CommandStore implements Store {
     })
     const topics = await this.#topics
     await topics.start()
-    return topics.openLog()
+    return withSeal(topics.openLog(), ['append'], sealsIn(this.host.model.get(sealKey)).log)
   }
 
   /** Opens the blob store. */
@@ -308,7 +309,8 @@ export class LocalStore extends CommandStore implements Store {
       this.#blobs = undefined
       throw error
     })
-    return await (await this.#blobs).openBlobs()
+    const blobs = await (await this.#blobs).openBlobs()
+    return withSeal(blobs, ['put', 'beginUpload'], sealsIn(this.host.model.get(sealKey)).blobs)
   }
 
   /** Ends all watches with `error`, after the underlying node has failed permanently. */

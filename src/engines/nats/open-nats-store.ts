@@ -9,6 +9,7 @@ import { NatsStore } from './nats-store.ts'
 import { noAdapter } from '../../cluster/client/client-adapters.ts'
 import type { EngineAdapters } from '../engine-adapters.ts'
 import { withReserve } from '../../cluster/store/store-admission.ts'
+import { readSeals, withSeal } from '../../core/contracts/seals.ts'
 
 export type { NatsStore, NatsStoreOptions }
 
@@ -23,7 +24,7 @@ export async function connectNats(
   const engine: NatsRenewalEngine = { options: { ...options, create: false } }
   const { timeoutMs, streams } = checked
   const subject = streams.broadcastSubject
-  return await NatsStore.open(world, log, {
+  const store: NatsStore = await NatsStore.open(world, log, {
     ...withReserve(options, { reserveShare }),
     timeoutMs,
     capabilities,
@@ -32,12 +33,15 @@ export async function connectNats(
     broadcast: new NatsBroadcast({ world, connection, subject, capabilities, timeoutMs }),
     async openLog() {
       if (natsLog === undefined) return noAdapter('topics')
-      return natsLog(
+      const seals = await readSeals(store, { consistency: 'serializable' })
+      const topics = await natsLog(
         access,
         timeoutMs,
         capabilities.durability === 'memory' ? 'buffered' : capabilities.durability,
       )
+      return withSeal(topics, ['append'], seals.log)
     },
     ...(ownsConnection ? renewalOf(renewalEntry, engine) : {}),
   })
+  return store
 }

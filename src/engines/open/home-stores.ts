@@ -1,13 +1,16 @@
 import { detached } from '../../core/base/async-context.ts'
-import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { invalidArgument, refusal, isAlthingError } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { EngineAdapters } from '../engine-adapters.ts'
 import type { ClientSecurity } from './client-security.ts'
-import { engineKindOf, type EngineOptions } from './open-engine.ts'
+import { engineKindOf, type EngineOptions, type Engine } from './open-engine.ts'
 import { readPlainFile } from '../../world/input-file.ts'
 import { checkedHomeName, mainHome } from '../../core/contracts/home-names.ts'
 import { parseClusterUrl } from './cluster-url.ts'
+import { every } from '../../core/contracts/every.ts'
+import type { Timer } from '../../core/contracts/world.ts'
+import { homeLoggers } from '../../core/block/opened-store.ts'
 
 /** A store that holds partitions of actors, and its credentials. */
 export interface HomePlace extends ClientSecurity {
@@ -15,7 +18,7 @@ export interface HomePlace extends ClientSecurity {
   readonly url: string
 }
 
-/** The URL of each home by name, or a function that looks one up when it is first needed. */
+/** The URL of each home by name, or a function that looks one up when it is needed or has stopped working. */
 export type HomePlaces =
   | Readonly<Record<string, string | HomePlace | undefined>>
   | ((name: string) => string | HomePlace | undefined | Promise<string | HomePlace | undefined>)
@@ -26,11 +29,19 @@ interface Settings extends EngineOptions {
   readonly url?: string | undefined
 }
 
+interface Connection {
+  readonly login: string
+  readonly engine: Promise<Engine>
+  retiring?: Timer
+}
+
+const retireEveryMs = 10_000
+
 /** Opens homes by name, once each. URLs come only from this process's settings, so stored data cannot redirect its credentials. */
 export class HomeStores {
   readonly #settings: Settings
   readonly #adapters: () => EngineAdapters
-  readonly #stores = new Map<string, Promise<Store>>()
+  readonly #stores = new Map<string, Connection>()
   #isClosed = false
 
   constructor(settings: Settings, adapters: () => EngineAdapters) {
@@ -41,19 +52,44 @@ export class HomeStores {
   /** Looks the name up each time, so that a wrong URL can be corrected without a restart. */
   async open(name: string): Promise<Store> {
     const place = await this.#placeOf(checkedHomeName(name))
-    if (this.#isClosed) throw refusal('closed', 'the store has been closed')
     const key = `${name} ${place.url}`
-    if (!this.#stores.has(key)) {
-      const opening = detached(() => this.#connect(place))
-      this.#stores.set(key, opening)
-      opening.catch(() => this.#stores.delete(key))
+    const known = this.#stores.get(key)
+    // A function may give a new token each time, so a connection keeps its login while that works.
+    if (known !== undefined && known.login !== JSON.stringify(place)) await this.#closeIfDead(key, known)
+    if (this.#isClosed) throw refusal('closed', 'the store has been closed')
+    return (await (this.#stores.get(key) ?? this.#add(name, key, place)).engine).store
+  }
+
+  #add(name: string, key: string, place: HomePlace): Connection {
+    const former = [...this.#stores].filter(([each]) => each.startsWith(`${name} `))
+    const connection = { login: JSON.stringify(place), engine: detached(() => this.#connect(place)) }
+    this.#stores.set(key, connection)
+    const opened = ({ store, world }: Engine): void => {
+      homeLoggers.set(store, world.logger)
+      // The new URL may be a mistake, so the former ones serve until they fail.
+      for (const [itsKey, each] of this.#isClosed ? [] : former)
+        each.retiring ??= every(world.timers, retireEveryMs, () => this.#closeIfDead(itsKey, each))
     }
-    return await (this.#stores.get(key) as Promise<Store>)
+    connection.engine.then(opened, () => this.#stores.delete(key))
+    return connection
+  }
+
+  async #closeIfDead(key: string, connection: Connection): Promise<void> {
+    const probe = connection.engine.then(({ store }) => store.range({ key: '/althing/' }))
+    if (
+      await probe.then(
+        () => true,
+        (error: unknown) => isAlthingError(error, 'permission-denied'),
+      )
+    )
+      return
+    if (this.#stores.get(key) === connection) this.#stores.delete(key)
+    await disconnect(connection)
   }
 
   async close(): Promise<void> {
     this.#isClosed = true
-    await Promise.allSettled([...this.#stores.values()].map(async (store) => (await store).close()))
+    await Promise.all([...this.#stores.values()].map(disconnect))
   }
 
   async #placeOf(name: string): Promise<HomePlace> {
@@ -79,13 +115,18 @@ export class HomeStores {
     return isSameCluster && typeof given === 'string' ? { url, token, user, password, secret, tls } : place
   }
 
-  async #connect({ url, ...login }: HomePlace): Promise<Store> {
+  async #connect({ url, ...login }: HomePlace): Promise<Engine> {
     const { world, timeout, compatibility } = this.#settings
     const hasOwnWorld =
       world?.isSimulated !== true && (url.startsWith('file:') || (login.secret ?? login.tls) !== undefined)
     const options = { ...login, world: hasOwnWorld ? undefined : world, timeout, compatibility }
-    return (await engineKindOf(url).open(url, options, this.#adapters())).store
+    return await engineKindOf(url).open(url, options, this.#adapters())
   }
+}
+
+async function disconnect({ engine, retiring }: Connection): Promise<void> {
+  retiring?.cancel()
+  await engine.then(({ store }) => store.close()).catch(() => {})
 }
 
 function nodesOf(url: string): readonly string[] {

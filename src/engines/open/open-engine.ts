@@ -22,6 +22,7 @@ import { natsSecurityOf } from './nats-security.ts'
 import { noAdapter } from '../../cluster/client/client-adapters.ts'
 import { checkCacheBytes } from '../../cluster/state/cache-shares.ts'
 import type { EngineAdapters } from '../engine-adapters.ts'
+import { breaksSeal, readSeals, sealedError } from '../../core/contracts/seals.ts'
 
 /** Options for connecting to the engine that a URL selects. */
 export interface EngineOptions extends ClientSecurity {
@@ -64,7 +65,7 @@ export interface EngineOptions extends ClientSecurity {
   readonly timeout?: Duration
 }
 
-interface Engine {
+export interface Engine {
   readonly store: Store
   readonly world: World
 }
@@ -85,7 +86,7 @@ const kinds: readonly EngineKind[] = [
     if (endpoints === undefined)
       throw invalidArgument('url', withoutCredentials(url), "'etcd://HOST:PORT,HOST:PORT'")
     const { openEtcdStore } = await import('../etcd/etcd-store.ts')
-    return await openEtcdStore(world, { endpoints, ...etcdSecurityOf(options), timeoutMs })
+    return await heedingSeal(await openEtcdStore(world, { endpoints, ...etcdSecurityOf(options), timeoutMs }))
   }),
   outside(['postgresql', 'postgres'], async (world, server, options, adapters) => {
     warnOfUnusedLogin(world, options, 'postgres://USER:PASSWORD@HOST/DATABASE?sslmode=verify-full')
@@ -171,6 +172,20 @@ function outside(
       }
     },
   }
+}
+
+/** etcd cannot refuse writes for us, so each client looks once, when it opens the store. */
+async function heedingSeal(store: Store): Promise<Store> {
+  const seals = await readSeals(store, { consistency: 'serializable' }).catch(() => undefined)
+  if (seals?.store === undefined) return store
+  const txn = store.txn.bind(store)
+  store.txn = async (request, options) => {
+    const isWrite = [...(request.then ?? []), ...(request.else ?? [])].some(breaksSeal)
+    const note = isWrite ? (await readSeals(store)).store : undefined
+    if (note !== undefined) throw sealedError(note)
+    return await txn(request, options)
+  }
+  return store
 }
 
 /** A caller who gives `tls` believes that the connection is encrypted. */

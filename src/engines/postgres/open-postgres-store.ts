@@ -33,12 +33,15 @@ import { warnOfSettings } from './setting-warnings.ts'
 import { isDirect } from './timeline.ts'
 import { PostgresNotices } from './postgres-notices.ts'
 import { type SchemaFeatures, schemaFeatures, unsharedSyncs } from './schema-features.ts'
+import { serverSeals } from '../../core/contracts/seals.ts'
+import { sealing } from './sql/sealing.ts'
 
 export type { PostgresStoreOptions }
 /** A store in PostgreSQL; see `docs/engines/postgres.md`. */
 export type PostgresStore = RenewingStore
 
 const endMsMax = 500
+const minSilenceMs = 10_000
 /** An application's pool is often busy while it starts, so opening waits longer than a call. */
 const poolWaitTimeouts = 12
 
@@ -78,8 +81,9 @@ export async function connectPostgres(
 async function openOn(
   world: World,
   checked: CheckedOptions,
-  { postgresJobs, postgresLog, postgresBlobs }: EngineAdapters,
+  adapters: EngineAdapters,
 ): Promise<PostgresStore> {
+  const { postgresJobs, postgresLog, postgresBlobs } = adapters
   const { pool, release: releasePool } = await poolOf(world, checked)
   const closing = sharedAbortController()
   const release = (): Promise<void> => {
@@ -125,6 +129,7 @@ async function openOn(
       borrowed: 'pool' in source ? { connection: pool, closers: ['end'] } : undefined,
       ...renewal,
     })
+    offerSeals({ ...shared, store }, adapters, onPrimary)
     if ('pool' in source || isPooled)
       await prepareBlocks([openJobs, () => postgresLog?.({ ...shared, store, needsTables: true })])
     return store
@@ -132,6 +137,19 @@ async function openOn(
     await release()
     throw error
   }
+}
+
+function offerSeals(
+  access: PostgresAccess,
+  adapters: EngineAdapters,
+  onPrimary: (work: Work<unknown>) => Promise<unknown>,
+): void {
+  const openers = { store: adapters.postgresJobs, log: adapters.postgresLog, blobs: adapters.postgresBlobs }
+  serverSeals.set(access.store, async (part, note) => {
+    // Tables that a client created later would have no seal.
+    if (note !== undefined) await (await openers[part]?.({ ...access, needsTables: true }))?.close()
+    await onPrimary((client) => client.query({ text: sealing(access.place.schema, part, note) }))
+  })
 }
 
 /** Later, the application's transactions may hold every connection while they wait for these tables. Their first use reports any failure. */
@@ -254,15 +272,22 @@ async function withClient<T>(
   const client = await ('pool' in checked.source
     ? connectWithin(world, pool, checked.timeoutMs * poolWaitTimeouts)
     : pool.connect())
+  const limitMs = Math.max(minSilenceMs, 2 * checked.timeoutMs)
+  const limit = new WaitLimit().endAfter(world, limitMs, () =>
+    refusal('unavailable', `PostgreSQL gave no answer within ${limitMs} ms`),
+  )
   let problem: unknown
   const broken = (): void => {}
   client.on('error', broken)
   try {
-    return await work(client, await settingsOf(client, checked), checked.place)
+    // A migration may take long, but this first query finds a connection that died in the pool.
+    const settings = await untilAborted(settingsOf(client, checked), limit.signal, ({ reason }) => reason)
+    return await work(client, settings, checked.place)
   } catch (error) {
     problem = error
     throw error
   } finally {
+    limit.dispose()
     client.removeListener('error', broken)
     client.release(problem !== undefined)
   }

@@ -23,6 +23,7 @@ import { capabilitiesOf, evictedKeys, readSettings, weaknessesOf } from './serve
 import { noAdapter } from '../../cluster/client/client-adapters.ts'
 import type { EngineAdapters } from '../engine-adapters.ts'
 import { withoutBlocks } from '../../core/contracts/store-reserve.ts'
+import { serverSeals } from '../../core/contracts/seals.ts'
 
 export type { RedisStoreOptions }
 /** A store in Redis or Valkey; see `docs/engines/redis.md`. */
@@ -72,7 +73,11 @@ export async function connectRedis(
       )
     warnOfClientSettings(world, given, place)
     const split = await watchForSplit(world, checked, connection)
-    return storeOn({ world, checked, server, connection, adapters, split }, found)
+    const store = storeOn({ world, checked, server, connection, adapters, split }, found)
+    serverSeals.set(store, (part, note) =>
+      untilReady(world, timeoutMs, redisError, () => connection.seal(part, note)),
+    )
+    return store
   } catch (error) {
     await connection.close()
     throw clusterError ?? error

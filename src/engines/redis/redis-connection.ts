@@ -11,6 +11,8 @@ import { Link, subscribeIfAllowed } from './link.ts'
 import type { Place } from './place.ts'
 import { hasDoneNothing, redisError, replyCodeOf } from './redis-errors.ts'
 import { type Script, scripts } from './script.ts'
+import { sealedIdentity } from './scripts/sealing.ts'
+import { sealedError, type SealedPart } from '../../core/contracts/seals.ts'
 
 /** A Lua script and its arguments. The store's identity is passed before them. */
 export interface ScriptCall {
@@ -48,6 +50,8 @@ export interface RedisConnectionOptions {
   readonly identity?: string
   readonly founding?: Founding
 }
+
+const writes = new Set(['apply', 'runJobs', 'addJob'])
 
 /** A store's connection to Redis, which reconnects automatically. */
 export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, unknown> {
@@ -100,6 +104,10 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
     try {
       if (typeof call === 'function') return await call(link)
       const { script, args, session, keys = this.#options.place.keys } = call
+      if (this.#isSealed && writes.has(script.name)) {
+        attempt.wasSent = false
+        throw sealedError(this.#identity.slice(sealedIdentity.length))
+      }
       const all = session === undefined ? keys : [...keys, session]
       return await link.run(script, all, [this.#identity, ...args])
     } catch (error) {
@@ -155,6 +163,18 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
     return { layout, epoch: epoch.toString(), revision, founding: this.#founding }
   }
 
+  /** Makes the server refuse writes with this note, or accept them again. */
+  async seal(part: SealedPart, note = ''): Promise<void> {
+    const topics = `{${this.name}}:topics`
+    const keys = [...this.#options.place.keys, topics, `${topics}-sealed`]
+    await (await this.link()).run(scripts.seal, keys, [part, note])
+    await this.found()
+  }
+
+  get #isSealed(): boolean {
+    return this.#identity.startsWith(sealedIdentity)
+  }
+
   get #ready(): Link | undefined {
     return this.#opening === undefined && this.#link?.isOver === false ? this.#link : undefined
   }
@@ -179,6 +199,10 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
   /** The server has another store in its place, or none. Resolves with what to tell the caller. */
   async #lost(cause: unknown): Promise<AlthingError> {
     const { world, place, mayBeginAnew } = this.#options
+    if (this.#isSealed || String(cause).includes(`ALTHINGOTHER ${sealedIdentity}`)) {
+      await this.found()
+      return new AlthingError('unavailable', 'the store was sealed or unsealed', { cause, outcome: 'none' })
+    }
     if (!mayBeginAnew) {
       const message = `the store '${place.name}' is no longer on the Redis server: it was deleted, or replaced by an older state. The call had no effect. Reopen the store, and restart every process that holds its locks or leases`
       return new AlthingError('corrupt', message, { cause, outcome: 'none' })

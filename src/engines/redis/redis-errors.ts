@@ -19,6 +19,7 @@ const codes: Readonly<Record<string, ErrorCode>> = {
   ALTHINGOTHER: 'corrupt',
   ALTHINGLATE: 'internal',
   ALTHINGTYPE: 'incompatible-peer',
+  ALTHINGSEALED: 'permission-denied',
   OOM: 'no-space',
   MISCONF: 'no-space',
   NOAUTH: 'unauthenticated',

@@ -14,6 +14,7 @@ import {
 import { prelude, scanning, timekeeping } from './scripts/prelude.ts'
 import { getsMain, pageMain, reading, readTxnMain, versionsMain } from './scripts/reading.ts'
 import { applyMain, room, writing } from './scripts/writing.ts'
+import { sealMain } from './scripts/sealing.ts'
 
 /**
  * A Lua script that runs one store command atomically. It is called by its digest, and resent if the server
@@ -30,6 +31,7 @@ const whereFull = '#!lua flags=allow-oom\n'
 
 export const scripts = {
   found: script('found', whereFull, prelude, timekeeping, foundMain),
+  seal: script('seal', whereFull, prelude, sealMain),
   apply: script('apply', prelude, timekeeping, scanning, reading, writing, room, purging, applyMain),
   readTxn: script('readTxn', prelude, scanning, reading, readTxnMain),
   gets: script('gets', getsMain),

@@ -9,6 +9,8 @@ import { examineStore } from '../diagnosis/examine-store.ts'
 import { type Finding, problem } from '../diagnosis/finding.ts'
 import { type HttpPlugin, type LiveContext, merged, type ReadPart } from '../http/http-plugin.ts'
 import { type LiveParts, type LiveSnapshot, partReader } from '../http/live/live-snapshot.ts'
+import { processFindings, workFindings } from '../diagnosis/work-findings.ts'
+import { placeName } from '../../core/base/url-text.ts'
 
 /** The engine behind a console outside the nodes. */
 export interface EngineView {
@@ -46,7 +48,7 @@ export class EngineMonitor {
   ) {
     const { store, world } = context
     const { url } = opened
-    this.name = nameOf(url)
+    this.name = placeName(url)
     this.#opened = opened
     this.#context = context
     this.#plugins = plugins
@@ -56,6 +58,8 @@ export class EngineMonitor {
       ...(await examineStore(store, world, isReadOnly)),
       // If the store cannot be read, its own examination says why.
       ...(await (await loadHomesPlugin()).findings(opened.parts).catch(() => [])),
+      ...(await processFindings(store).catch(() => [])),
+      ...(await workFindings(opened.parts)),
     ]
     const examine = async (): Promise<Finding[]> =>
       bySeverity(
@@ -114,12 +118,6 @@ export class EngineMonitor {
       problems,
     }
   }
-}
-
-/** A password may be in the login or in the query, and may contain `@` or `?`. If that is ambiguous, only the scheme is left. */
-function nameOf(url = 'store'): string {
-  if (url.startsWith('file:')) return url
-  return /\?.*@/s.test(url) ? url.replace(/\/\/.*/s, '') : url.replace(/\/\/.*@/s, '//').replace(/\?.*/s, '')
 }
 
 /** The server's checks need a connection of their own, with only the login in the URL. */

@@ -4,6 +4,15 @@ import type { MemberAnswer } from './member-answer.ts'
 
 export type Severity = 'ok' | 'warning' | 'problem'
 
+/** These concern the application's work, and never change the exit code of `doctor`. */
+export const workChecks = [
+  'dead-letters',
+  'dead-jobs',
+  'failed-streams',
+  'consumer-lag',
+  'parked-workflows',
+] as const
+
 export const checks = [
   'cluster',
   'quorum',
@@ -31,6 +40,8 @@ export const checks = [
   'blocks',
   'guarantees',
   'store',
+  'processes',
+  ...workChecks,
 ] as const
 export type Check = (typeof checks)[number]
 
@@ -74,6 +85,18 @@ export function warning(check: Check, message: string, advice: string, about: Ab
 
 export function problem(check: Check, message: string, advice: string, about: About = {}): Finding {
   return { check, severity: 'problem', message, advice, ...about }
+}
+
+/** Work that waits for an operator. The command `verb` shows it. */
+export function stuck(
+  check: (typeof workChecks)[number],
+  subject: string,
+  message: string,
+  [verb, ...names]: readonly string[],
+): Finding {
+  const words = names.map((name) => (/^[\w./:-]+$/.test(name) ? name : 'NAME'))
+  const command = ['althing', verb, ...words].join(' ')
+  return warning(check, message, 'find the cause with this command', { subject, command })
 }
 
 /** In words a person reads at a glance. */

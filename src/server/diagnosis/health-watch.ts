@@ -1,10 +1,11 @@
 import { every } from '../../core/contracts/every.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 import type { AcceptedWeakness } from '../../core/block/accepted-weaknesses.ts'
-import { diagnose } from './diagnose.ts'
+import { bySeverity, diagnose } from './diagnose.ts'
 import { FindingAges } from './finding-ages.ts'
 import type { Finding } from './finding.ts'
 import type { MemberAnswer } from './member-answer.ts'
+import { detached } from '../../core/base/async-context.ts'
 
 export interface HealthWatchOptions {
   readonly world: World
@@ -12,11 +13,14 @@ export interface HealthWatchOptions {
   ask(): Promise<readonly MemberAnswer[]>
   /** What programs have accepted on the cluster's own store. */
   accepted?(): Promise<readonly AcceptedWeakness[]>
+  /** The findings about the application. `isAsked` is false for a periodic examination, which may skip them. */
+  work?(isAsked: boolean): Promise<readonly Finding[]> | undefined
   /** From one examination to the next, while nobody asks (default 5 s). */
   readonly everyMs?: number
 }
 
 const everyMsDefault = 5_000
+const workEveryMs = 60_000
 
 /** Examines the cluster from one node, again and again, so that it is known since when something has been wrong. */
 export class HealthWatch {
@@ -24,6 +28,8 @@ export class HealthWatch {
   readonly #ages = new FindingAges()
   #findings: readonly Finding[] = []
   #accepted: readonly AcceptedWeakness[] | undefined
+  #work: readonly Finding[] = []
+  #workDueMs = -Infinity
   readonly #timer: Timer
 
   constructor(options: HealthWatchOptions) {
@@ -35,7 +41,7 @@ export class HealthWatch {
         'the periodic health check of the cluster failed; trying again at the next interval',
         { error },
       )
-    this.#timer = every(timers, options.everyMs ?? everyMsDefault, () => this.examine().catch(failed))
+    this.#timer = every(timers, options.everyMs ?? everyMsDefault, () => this.examine(false).catch(failed))
   }
 
   /** As of the last examination, most serious first. */
@@ -44,19 +50,28 @@ export class HealthWatch {
   }
 
   /** An examination now. */
-  async examine(): Promise<readonly Finding[]> {
+  async examine(isAsked = true): Promise<readonly Finding[]> {
     const { ask, accepted } = this.#options
     // It may need the quorum that an examination is to find missing.
     this.#accepted = (await accepted?.().catch(() => undefined)) ?? this.#accepted
-    return this.judge(await ask())
+    return this.judge(await ask(), isAsked)
   }
 
   /** The same of answers that somebody has just asked for. */
-  judge(members: readonly MemberAnswer[]): readonly Finding[] {
+  judge(members: readonly MemberAnswer[], isAsked = true): readonly Finding[] {
     const { clock } = this.#options.world
     const findings = diagnose({ members, nowMs: clock.wallMs(), accepted: this.#accepted })
-    this.#findings = this.#ages.add(findings, clock.monotonicMs())
+    if (clock.monotonicMs() >= this.#workDueMs) void this.#readWork(isAsked)
+    this.#findings = this.#ages.add(bySeverity([...findings, ...this.#work]), clock.monotonicMs())
     return this.#findings
+  }
+
+  /** No examination waits for this, because it needs a quorum. */
+  async #readWork(isAsked: boolean): Promise<void> {
+    const { work, world } = this.#options
+    const reading = detached(() => work?.(isAsked))
+    if (reading !== undefined) this.#workDueMs = world.clock.monotonicMs() + workEveryMs
+    this.#work = (await reading?.catch(() => [])) ?? []
   }
 
   close(): void {

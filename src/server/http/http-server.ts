@@ -30,6 +30,7 @@ import { StreamSlots } from './live/stream-slots.ts'
 import type { Sample } from '../../core/metrics/metric-table.ts'
 import type { BackgroundService } from '../background-plugin.ts'
 import { loadHttpPlugins, merged } from './http-plugin.ts'
+import { nodeWorkFindings } from '../diagnosis/work-findings.ts'
 
 export interface HttpServerOptions {
   readonly world: World
@@ -145,6 +146,7 @@ export async function httpContext(options: HttpServerOptions): Promise<HttpConte
       return answersOf(cluster)
     },
     accepted: () => acceptedWeaknesses(own, { consistency: 'serializable' }),
+    work: (isAsked) => nodeWorkFindings(node, { store: own, world, openHome }, isAsked),
   })
   const snapshots = new LiveSnapshots({ ...asked, health, history }, plugins)
   const gauges = (names?: readonly string[]) =>

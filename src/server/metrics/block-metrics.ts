@@ -6,6 +6,7 @@ import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { MetricTable } from '../../core/metrics/metric-table.ts'
 import { loadPlugins } from '../load-plugins.ts'
+import type { Finding } from '../diagnosis/finding.ts'
 
 export interface Scrape {
   /** Absent in a console outside the nodes, which reports as a leader does. */
@@ -31,6 +32,8 @@ export interface BlockMetrics<Source = unknown> {
   /** If it rejects, the metrics have no values in this scrape. */
   readonly read: (scrape: Scrape) => Promise<Source>
   readonly table: MetricTable<NoInfer<Source>>
+  /** The work that needs an operator, for `doctor` and the console. */
+  readonly findings?: (source: NoInfer<Source>, nowMs: number) => Finding[]
 }
 
 /** The source of each table in one scrape. */

@@ -13,6 +13,7 @@ import type { World } from '../../core/contracts/world.ts'
 import { deleteKey, putJson, readKeys, recordIn } from '../../core/block/key-operations.ts'
 import { covers, receiptsPrefix } from './marker.ts'
 import { patiently } from './patiently.ts'
+import { lostCapabilities } from './lost-capabilities.ts'
 
 export interface BlobMoverOptions {
   readonly from: Store
@@ -45,6 +46,8 @@ const withoutBlobs = 'leave the blobs out (--without-blobs)'
 
 /** Moves the blobs that an engine keeps itself to another engine. In the new one it deletes only its own copies. */
 export class BlobMover {
+  /** A pass has met the files of another store, which stay and must remain writable. */
+  isShared = false
   readonly #options: BlobMoverOptions
   #blobs: { from?: Blobs | undefined; to?: Blobs | undefined } = {}
   /** Both stores are of one cluster. Absent until there was a blob to move. */
@@ -70,6 +73,11 @@ export class BlobMover {
             `the new store already has a different blob ${key}: overwrite it (--replace), or ${withoutBlobs}`,
           )
     }
+  }
+
+  async lost(): Promise<string[]> {
+    const [from, to] = [await this.#open('from'), await this.#open('to')]
+    return from === undefined || to === undefined ? [] : lostCapabilities(from.capabilities, to.capabilities)
   }
 
   /** The blobs that would move. */
@@ -185,6 +193,7 @@ export class BlobMover {
         },
       )
       const page = list?.blobs.filter(moves) ?? []
+      this.isShared ||= page.length !== list?.blobs.length
       if (page.length > 0) yield page
       after = list?.next
     } while (after !== undefined)

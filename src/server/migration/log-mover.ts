@@ -20,16 +20,23 @@ export interface TopicsPass {
   readonly heldUp: readonly Partition[]
 }
 
+/** Seals the old place, and then runs the last steps of a move. */
+export type Sealed = (finish: () => Promise<void>) => Promise<void>
+
 /** Moves the data behind `Store.openLog`. The block that keeps offsets and transactions for it declares one. */
 export interface LogMover {
   check(mustBeNew: boolean): Promise<void>
   topics(): Promise<readonly TopicSettings[]>
   pass(signal?: AbortSignal): Promise<TopicsPass>
   lowerOffsets(topics: readonly TopicSettings[]): Promise<void>
-  /** Moves the topics to a log that cannot keep their offsets, while the old store stays in use. */
+  /** Moves the topics to a log that cannot keep their offsets, while the old store stays in use. Without `sealed`, a dry run. */
   handOver(
     to: Log,
-    isDryRun: boolean,
-  ): Promise<{ readonly topics: readonly string[]; readonly messages?: number }>
+    sealed: Sealed | undefined,
+  ): Promise<{
+    readonly topics: readonly string[]
+    readonly messages?: number
+    readonly lost: readonly string[]
+  }>
   rest(): Promise<void>
 }

@@ -240,6 +240,31 @@ describe('a migration', () => {
     })
   })
 
+  test('with a seal, every acknowledged write arrives, even from a writer that never stops', async () => {
+    for (let seed = 1; seed <= 5; seed++)
+      await withStores(async (from, to, world) => {
+        const acknowledged: Record<string, string> = {}
+        const write = async (): Promise<void> => {
+          for (let n = 0; n < 5_000; n++)
+            await put(from, `k${n}`, '1').then(() => (acknowledged[`k${n}`] = '1'))
+        }
+        const writing = write().catch(String)
+        await (await Migration.begin({ from, to, world, seal: 'next' })).cutOver()
+        expect(await writing).toContain('moved to next')
+        expect(await content(to)).toEqual(acknowledged)
+        await put(to, 'a', '1')
+      }, seed)
+  })
+
+  test('a failed cut-over lifts its seal', () =>
+    withStores(async (from, to, world) => {
+      await put(from, 'a', '1')
+      const first = await Migration.begin({ from, to, world, seal: 'next' })
+      await Migration.begin({ from, to, world })
+      await expect(first.cutOver()).rejects.toMatchObject({ code: 'conflict' })
+      await put(from, 'a', '2')
+    }))
+
   test('refuses a store that has keys, unless they may make way; and goes back', async () => {
     await withStores(async (from, to, world) => {
       await put(from, 'a', '1')

@@ -1,7 +1,7 @@
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { endingWith } from '../../core/base/ending-with.ts'
-import { type AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { type AlthingError, isAlthingError, refusal, invalidArgument } from '../../core/contracts/errors.ts'
 import { blobsPrefix } from '../../core/contracts/file-marks.ts'
 import type { KeyRange, Operation, Store } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
@@ -31,6 +31,8 @@ import { filledFromElsewhere, markerIn, occupied, randomId, takeOver } from './t
 import { TargetWriter } from './target-writer.ts'
 import type { TopicsPass, LogMover } from './log-mover.ts'
 import { declared } from '../../blocks/declared.ts'
+import { forwardingNote, sealBefore, setSeals } from './sealing.ts'
+import { readSeals, type Seals } from '../../core/contracts/seals.ts'
 
 /** Options for {@link Migration.begin} and {@link Migration.plan}. */
 export interface MigrationOptions {
@@ -57,6 +59,11 @@ export interface MigrationOptions {
    * other's blobs. Default: false, so the migration fails if it cannot move them.
    */
   readonly withoutBlobs?: boolean
+  /**
+   * Seals the source at the cut-over, so that it refuses writes. The errors name this text as the new place,
+   * so leave out passwords. Not for a `range` or a sharded source. Default: the source stays writable.
+   */
+  readonly seal?: string
   /** Called whenever the migration makes progress. */
   readonly progressed?: (progress: MigrationProgress) => void
 }
@@ -178,6 +185,9 @@ export class Migration {
    * or multi-primary replication.
    */
   static async begin(options: MigrationOptions): Promise<Migration> {
+    checkSeal(options)
+    if (options.replace === true && options.range === undefined)
+      await patiently(options.world, undefined, () => setSeals(options.to, {}))
     const found = await check(options)
     const target = found?.role === 'target' ? found : undefined
     const source = await sourceMarker(options, target)
@@ -192,6 +202,7 @@ export class Migration {
 
   /** A dry run: lists what would move and what would stay. Rejects as {@link Migration.begin} would. */
   static async plan(options: MigrationOptions): Promise<MigrationPlan> {
+    checkSeal(options)
     await check(options)
     const { from, range } = options
     const survey = new KeySurvey()
@@ -285,19 +296,33 @@ export class Migration {
    */
   async cutOver(): Promise<MigrationReport> {
     try {
-      return await this.#cutOver()
+      const { from, seal } = this.#options
+      await this.#raise(await this.#newestRevision())
+      const topics = await this.#topics?.pass()
+      await this.#blobs?.pass(false)
+      const finish = () => this.#cutOver(topics)
+      if (seal === undefined) return await finish()
+      // Reading may move staged jobs, which a seal would refuse.
+      await jobMoverOf(this.#options).survey()
+      return await sealBefore(from, this.#sealsFor(seal), finish)
     } finally {
       await this.#blobs?.rest()
       await this.#topics?.rest()
     }
   }
 
-  async #cutOver(): Promise<MigrationReport> {
+  /** The groups of one cluster share their topics and blobs. */
+  #sealsFor(place: string): Seals {
+    const store = forwardingNote('this store has', place, 'open that one instead')
+    const nodesOf = (side: 'from' | 'to'): string[] => Reflect.get(this.#options[side], 'addresses') ?? []
+    if (nodesOf('from').some((node) => nodesOf('to').includes(node))) return { store }
+    return { store, log: this.#topics && store, blobs: this.#blobs?.isShared === false ? store : undefined }
+  }
+
+  async #cutOver(copiedTopics: TopicsPass | undefined): Promise<MigrationReport> {
     const { from, range } = this.#options
-    await this.#raise(await this.#newestRevision())
     const queues = jobMoverOf(this.#options)
-    let topics = await this.#topics?.pass()
-    await this.#blobs?.pass(false)
+    let topics = copiedTopics
     for (let passes = 1; passes <= passesMax; passes++) {
       const revision = await this.#newestRevision()
       const { jobs, lastToken, state } = await queues.survey()
@@ -455,7 +480,12 @@ export class Migration {
   }
 
   async #markMoved(): Promise<void> {
-    const { from, world } = this.#options
+    const { from, to, world, range } = this.#options
+    const { store, ...parts } = await patiently(world, undefined, () => readSeals(from))
+    // Topics or blobs that had left earlier must not be written in the new store either.
+    const earlier = Object.entries(parts).filter(([, note]) => note !== store)
+    if (range === undefined && earlier.length > 0) await setSeals(to, Object.fromEntries(earlier))
+    if (store !== undefined) return
     const value = encodeMarker({ ...this.#source, state: 'moved' })
     await patiently(world, undefined, () => from.txn({ then: [{ op: 'put', key: markerKey, value }] }))
   }
@@ -479,6 +509,14 @@ async function check(options: MigrationOptions): Promise<Marker | undefined> {
   if (source?.role === 'target') throw filling()
   if (target !== undefined && source?.id !== target.id) throw filledFromElsewhere()
   return found
+}
+
+function checkSeal({ seal, range, from }: MigrationOptions): void {
+  if (seal === undefined) return
+  if (typeof seal !== 'string' || seal === '')
+    throw invalidArgument('seal', seal, 'the name of the new place')
+  if (range !== undefined || from.capabilities.sharded === true)
+    throw invalidArgument('seal', 'given', 'omitted for a range of keys or a sharded store')
 }
 
 function rangeOf({ range }: MigrationOptions): KeyRange {

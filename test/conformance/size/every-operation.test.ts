@@ -14,6 +14,7 @@ import { postgresUnavailable } from '../../engines/servers/postgres-server.ts'
 import { redisUnavailable } from '../../engines/servers/redis-server.ts'
 import { type MeteredServer, meteredPostgres, meteredRedis, workOf } from './metered-servers.ts'
 import { inputs, type Population, populations, scans } from './populations.ts'
+import { processFindings, workFindings } from '../../../src/server/diagnosis/work-findings.ts'
 
 type Calls = Record<string, () => Promise<unknown>>
 type Cost = typeof slack
@@ -57,7 +58,14 @@ async function readsOf(
     [population.name, ...(population.aliases ?? [])].includes(name)
   const desk = { ...openedStores.get(althing.raw)!.parts, signer: () => undefined }
   const given: Record<string, unknown> = { ...inputs, ...population.inputs }
-  const calls: Calls = { doctor: () => examineStore(desk.store, desk.world, true) }
+  const calls: Calls = {
+    doctor: () =>
+      Promise.all([
+        examineStore(desk.store, desk.world, true),
+        processFindings(desk.store),
+        workFindings(desk),
+      ]),
+  }
   for (const [block, table] of operations.filter(isOwn))
     for (const [name, operation] of Object.entries(table.operations)) {
       if (operation.kind !== 'read') continue

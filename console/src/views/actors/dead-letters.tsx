@@ -18,6 +18,12 @@ export function DeadLetters({ name }: { readonly name: string }) {
       polled.refresh()
       return () => t(action === 'replay' ? 'replayed' : 'dropped')
     })
+  const replayAll = (): Promise<void> =>
+    attempt(async () => {
+      const { ids } = await blocks.actors.replayAll({ name })
+      polled.refresh()
+      return () => t('replayedAll', { count: ids.length })
+    })
   return (
     <>
       <PartProblem problem={polled.problem} />
@@ -53,6 +59,11 @@ export function DeadLetters({ name }: { readonly name: string }) {
           ],
         ]}
       />
+      {(polled.value?.length ?? 0) > 1 && (
+        <button class="button" type="button" onClick={() => void replayAll()}>
+          {t('replayAll')}
+        </button>
+      )}
     </>
   )
 }

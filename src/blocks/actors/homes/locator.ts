@@ -13,6 +13,7 @@ import type {
 import { pause, untilAborted, WaitLimit } from '../../../core/contracts/waiting.ts'
 import type { ActorKeys } from '../actor-keys.ts'
 import { homeOf, homesIn, type HomesRecord, type IdentityRecord, mainHome } from './home-map.ts'
+import { HomeConnection } from './home-connection.ts'
 
 /** The directory, and the way to the other homes. */
 export type HomeAccess = Pick<Desk, 'store' | 'world' | 'openHome'>
@@ -68,7 +69,10 @@ export class Locator {
   open(name: string): Promise<Store> {
     const known = this.#stores.get(name)
     if (known !== undefined) return known
-    const opening = this.#verified(name)
+    const connect = () => this.#verified(name)
+    const opening = connect().then((store) =>
+      name === mainHome ? store : new HomeConnection(this.#access.world, name, store, connect).store,
+    )
     this.#stores.set(name, opening)
     opening.catch(() => this.#stores.delete(name))
     return opening

@@ -1,9 +1,20 @@
 import { byName } from '../../../core/metrics/metric-table.ts'
 import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
 import { readOverview } from '../actor-overview.ts'
+import { stuck } from '../../../server/diagnosis/finding.ts'
+import { counted } from '../../../core/base/counted.ts'
 
 export const plugin = blockMetrics({
   read: (scrape) => readOverview(scrape, { timeoutMs: scrape.timeoutMs }),
+  findings: (actors) =>
+    actors
+      .filter(({ deadLetters }) => deadLetters > 0)
+      .map(({ name, deadLetters }) =>
+        stuck('dead-letters', name, `the actor type '${name}' has ${counted(deadLetters, 'dead letter')}`, [
+          'actors dead',
+          name,
+        ]),
+      ),
   table: {
     'actor_hosts{actor}': [
       'Processes that host a kind of actor',

@@ -375,6 +375,25 @@ export const readyRules: readonly AlertRule[] = [
       'Run althing queues jobs {queue} --state dead to see why the jobs failed. Then replay or purge them.',
   },
   {
+    name: 'AlthingDeadLetters',
+    ...found('dead-letters', 'warning'),
+    summary: 'Actors have dead letters',
+    advice: 'Run althing doctor to find the actor type. Fix the cause, then run althing actors replay-all.',
+  },
+  {
+    name: 'AlthingConsumersStalled',
+    ...found('consumer-lag', 'warning'),
+    summary: 'A consumer group has left a message unread for five minutes',
+    advice: 'Run althing doctor to find the group. Check that its consumers run, and read their logs.',
+  },
+  {
+    name: 'AlthingProcessFailing',
+    ...found('processes', 'warning'),
+    for: '2m',
+    summary: 'Background work keeps failing in a process of the application',
+    advice: 'Run althing doctor to see the process and its error.',
+  },
+  {
     name: 'AlthingStreamFailed',
     metric: 'althing_stream_failed',
     by: ['stream'],

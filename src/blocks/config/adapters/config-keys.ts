@@ -1,19 +1,28 @@
 import { parseMasterKeys } from '../secret-box.ts'
 import { NodeAesGcm } from '../../../core/base/aes-gcm.ts'
-import { readPlainFile } from '../../../world/input-file.ts'
+import { freshFile } from '../../../world/fresh-files.ts'
 import type { MasterKey, SecretKeys } from '../../../core/contracts/secret-keys.ts'
+import type { Logger } from '../../../core/contracts/world.ts'
 
-/** The master keys given, those of the environment, or none. Throws `invalid-argument` (their form) or `not-found` (the file). */
-export function masterKeysOf(given: string | readonly MasterKey[] | undefined): readonly MasterKey[] {
-  if (typeof given === 'string') return parseMasterKeys(readPlainFile(given))
-  if (given !== undefined) return given
-  const text = process.env['ALTHING_CONFIG_KEYS']
-  if (text !== undefined && text !== '') return parseMasterKeys(text)
-  const file = process.env['ALTHING_CONFIG_KEYS_FILE']
-  return file === undefined || file === '' ? [] : parseMasterKeys(readPlainFile(file))
-}
-
-/** What opens secrets on a node, or in a command. Throws as {@link masterKeysOf}. */
-export function nodeSecrets(file?: string): SecretKeys {
-  return { cipher: new NodeAesGcm(), keys: masterKeysOf(file) }
+/**
+ * The master keys given, those of the environment, or none. A file is read again when it changes. Throws
+ * `invalid-argument` (their form) or `not-found` (the file).
+ */
+export function nodeSecrets(
+  given?: string | readonly MasterKey[],
+  logger: Logger = { log() {} },
+): SecretKeys {
+  const cipher = new NodeAesGcm()
+  if (given !== undefined && typeof given !== 'string') return { cipher, keys: given }
+  const text = process.env['ALTHING_CONFIG_KEYS'] || undefined
+  if (given === undefined && text !== undefined) return { cipher, keys: parseMasterKeys(text) }
+  const file = given ?? (process.env['ALTHING_CONFIG_KEYS_FILE'] || undefined)
+  if (file === undefined) return { cipher, keys: [] }
+  const keys = freshFile(file, parseMasterKeys, logger)
+  return {
+    cipher,
+    get keys() {
+      return keys.value
+    },
+  }
 }

@@ -3,6 +3,7 @@ import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
 import { describeView } from '../jobs/job-overview.ts'
 import { jobsPrefix, JobView } from '../jobs/job-records.ts'
 import { serveStreams } from '../operating/serve-streams.ts'
+import { stuck } from '../../../server/diagnosis/finding.ts'
 
 export const plugin = blockMetrics({
   prefix: jobsPrefix,
@@ -22,6 +23,12 @@ export const plugin = blockMetrics({
       return { jobs, stages: (await Promise.all(described)).flat() }
     })
   },
+  findings: ({ jobs }) =>
+    jobs
+      .filter(({ status }) => status === 'failed')
+      .map(({ name }) =>
+        stuck('failed-streams', name, `the stream job '${name}' has failed`, ['streams show', name]),
+      ),
   table: {
     'stream_lag{stream,stage}': [
       'Unread messages in the input topics of a stream job stage',

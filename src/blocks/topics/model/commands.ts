@@ -33,6 +33,10 @@ export function isCommand(bytes: Uint8Array): boolean {
   return (bytes[0] ?? 0) <= types.trim
 }
 
+export function isAppend(bytes: Uint8Array): boolean {
+  return bytes[0] === types.append
+}
+
 export function encodeAppend(request: AppendRequest): Uint8Array {
   const { records, acks = 'quorum', compression = 'none', producer, transaction = 0, original } = request
   let bytes = 64 + 3 * (producer?.id.length ?? 0)

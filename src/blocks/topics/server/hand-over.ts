@@ -17,6 +17,9 @@ import type { World } from '../../../core/contracts/world.ts'
 import { resolveOpenTransactions, sweepDecisions } from '../open-transactions.ts'
 import { allPartitions } from '../positions.ts'
 import { groupsPrefix, type OffsetRecord, topicPrefix } from '../topic-keys.ts'
+import type { Sealed } from '../../../server/migration/log-mover.ts'
+import { lostCapabilities } from '../../../server/migration/lost-capabilities.ts'
+import { sqlLogOf } from '../sql-log.ts'
 
 export interface HandOverParts {
   readonly store: Store
@@ -41,38 +44,81 @@ interface Copy {
 
 const call = { timeoutMs: 120_000 }
 
-/** Changes nothing. Rejects with `conflict` while a topic is consumed, or if its name is taken. */
-export async function checkHandOver(parts: HandOverParts, topics: readonly TopicSettings[]): Promise<void> {
-  const taken = parts.replace ? [] : await parts.to.topics(call)
+/** Changes nothing, and lists the guarantees that a move loses. Rejects with `conflict` while a topic is consumed, or if its name is taken. */
+export async function checkHandOver(
+  parts: HandOverParts,
+  topics: readonly TopicSettings[],
+): Promise<string[]> {
+  const { from, to } = parts
+  const taken = await to.topics(call)
+  const lost = lostCapabilities(from.capabilities, to.capabilities)
+  if (from.capabilities.transactions === 'markers' && to.capabilities.transactions !== 'markers')
+    lost.push('one transaction can no longer both publish messages and write to the store')
+  if (sqlLogOf(from) !== undefined) lost.push('messages and events can no longer join your SQL transactions')
   for (const topic of topics) {
-    checkTopic(topic, parts.to.capabilities)
-    if (taken.some(({ name }) => name === topic.name))
+    checkTopic(topic, to.capabilities)
+    const found = taken.find(({ name }) => name === topic.name)
+    const misfit = found && (await misfitOf(parts, topic, found))
+    if (misfit !== undefined && !parts.replace)
       throw refusal(
         'conflict',
-        `the target already has a topic ${topic.name}: remove it, or overwrite it with --replace`,
+        `the target already has a topic ${topic.name}, ${misfit}: remove it, or overwrite it with --replace`,
       )
+    if (found !== undefined && misfit === undefined && keepsLess(found, topic))
+      lost.push(`the prepared topic ${topic.name} has a shorter retention`)
     await groupKeysOf(parts.store, topic.name)
   }
+  return lost
+}
+
+/** Why a topic that the target already has cannot be used as it is. */
+async function misfitOf(
+  { store, to }: HandOverParts,
+  topic: TopicSettings,
+  found: TopicSettings,
+): Promise<string | undefined> {
+  if (found.partitions !== topic.partitions)
+    return `with ${found.partitions} partitions instead of ${topic.partitions}`
+  if ((found.compact === true) !== (topic.compact === true)) return 'with another cleanup policy'
+  if (keepsLess(found, topic) && (await hasEvents(store, topic.name)))
+    return 'whose retention would delete events'
+  for (const partition of allPartitions(topic))
+    if ((await to.state({ topic: topic.name, partition }, call)).highWatermark > 0)
+      return 'which has been written to'
+  return undefined
+}
+
+function keepsLess(a: TopicSettings, b: TopicSettings): boolean {
+  return (['retentionMs', 'retentionBytes'] as const).some(
+    (limit) => (a[limit] ?? Infinity) < (b[limit] ?? Infinity),
+  )
+}
+
+async function hasEvents(store: Store, topic: string): Promise<boolean> {
+  const heads = prefixRange(`${topicPrefix(topic)}events/heads/`)
+  return (await store.range({ ...heads, limit: 1, skipCount: true })).kvs.length > 0
 }
 
 /** Returns the number of messages. Group offsets change only once everything is copied. */
-export async function handOver(parts: HandOverParts, topics: readonly TopicSettings[]): Promise<number> {
+export async function handOver(
+  parts: HandOverParts,
+  topics: readonly TopicSettings[],
+  sealed: Sealed,
+): Promise<number> {
   const { store, from, to } = parts
   await sweepDecisions(store, from, call)
-  const taken = parts.replace ? await to.topics(call) : []
+  const taken = await to.topics(call)
   const copies: Copy[] = []
   for (const topic of topics) {
-    if (taken.some(({ name }) => name === topic.name)) await to.remove(topic.name, call)
-    await to.create(topic, call)
+    const found = taken.find(({ name }) => name === topic.name)
+    const isReplaced =
+      found !== undefined && parts.replace && (await misfitOf(parts, topic, found)) !== undefined
+    if (isReplaced) await to.remove(topic.name, call)
+    if (isReplaced || found === undefined) await to.create(topic, call)
     const kvs = await groupKeysOf(store, topic.name)
-    const heads = await store.range({
-      ...prefixRange(`${topicPrefix(topic.name)}events/heads/`),
-      limit: 1,
-      skipCount: true,
-    })
     for (const partition of allPartitions(topic)) {
       const copy = await copyPartition(parts, { topic: topic.name, partition }, kvs)
-      if (heads.kvs.length > 0 && copy.count !== copy.end)
+      if (copy.count !== copy.end && (await hasEvents(store, topic.name)))
         throw refusal(
           'conflict',
           `the event store ${topic.name} cannot move: its topic has gaps in its offsets, so moving it would change the offsets that its event streams refer to`,
@@ -80,6 +126,15 @@ export async function handOver(parts: HandOverParts, topics: readonly TopicSetti
       copies.push(copy)
     }
   }
+  await sealed(() => moveOffsets(parts, topics, copies))
+  return copies.reduce((sum, { count }) => sum + count, 0)
+}
+
+async function moveOffsets(
+  { store, from }: HandOverParts,
+  topics: readonly TopicSettings[],
+  copies: readonly Copy[],
+): Promise<void> {
   for (const { name } of await from.topics(call))
     if (!topics.some((topic) => topic.name === name)) throw inUse(name)
   for (const { of, end } of copies)
@@ -90,7 +145,6 @@ export async function handOver(parts: HandOverParts, topics: readonly TopicSetti
       const request = { compare: [writtenAt(kv.key, kv.modRevision)], then: [putJson(kv.key, moved)] }
       if (!(await store.txn(request, call)).succeeded) throw inUse(of.topic)
     }
-  return copies.reduce((sum, { count }) => sum + count, 0)
 }
 
 async function groupKeysOf(store: Store, topic: string): Promise<readonly KeyValue[]> {

@@ -3,10 +3,26 @@ import { seconds, byName, type Series } from '../../../core/metrics/metric-table
 import { blockMetrics, type Scrape } from '../../../server/metrics/block-metrics.ts'
 import { reportTopics } from '../operating/topic-report.ts'
 import { topicsPrefix } from './log/topic-catalog.ts'
+import { stuck } from '../../../server/diagnosis/finding.ts'
+import { counted } from '../../../core/base/counted.ts'
+import { readSeals } from '../../../core/contracts/seals.ts'
+
+/** A group has stalled when its oldest unread message is this old. */
+const stalledMs = 300_000
 
 export const plugin = blockMetrics({
   prefix: topicsPrefix,
   read: readTopics,
+  findings: (topics, nowMs) =>
+    topics.flatMap(({ name: topic, groups }) =>
+      groups.flatMap(({ name, lag, members, unreadSinceMs = nowMs }) => {
+        const forMs = Math.round(nowMs - unreadSinceMs)
+        const message = `the group '${name}' of the topic '${topic}' is ${counted(lag, 'message')} behind, with ${counted(members.length, 'member')}`
+        return forMs < stalledMs
+          ? []
+          : { ...stuck('consumer-lag', `${topic}/${name}`, message, ['topics show', topic]), forMs }
+      }),
+    ),
   table: {
     'topic_messages{topic}': [
       'Approximate number of messages that a topic retains: its end offsets minus its start offsets',
@@ -40,6 +56,8 @@ export const plugin = blockMetrics({
 type Topics = Awaited<ReturnType<typeof reportTopics>>
 
 async function readTopics({ store, world, timeoutMs, openLog }: Scrape): Promise<Topics> {
+  // After a move, the groups' offsets do not belong to the old log.
+  if (openLog === undefined && (await readSeals(store, { timeoutMs })).log !== undefined) return []
   const log = await (openLog?.() ?? store.openLog?.())
   if (log === undefined) return []
   // A silent partition uses up a whole call, and the others are still worth telling.

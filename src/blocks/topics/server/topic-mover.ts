@@ -12,7 +12,7 @@ import { covers } from '../../../server/migration/marker.ts'
 import { checkHandOver, handOver } from './hand-over.ts'
 import { PartitionMover } from './partition-mover.ts'
 import { patiently } from '../../../server/migration/patiently.ts'
-import type { LogMover, TopicMoverOptions, TopicsPass } from '../../../server/migration/log-mover.ts'
+import type { LogMover, Sealed, TopicMoverOptions, TopicsPass } from '../../../server/migration/log-mover.ts'
 
 const withoutTopics = 'To move only the keys, leave the topics out (--without-topics)'
 
@@ -74,15 +74,16 @@ export class TopicMover implements LogMover {
       })
   }
 
-  async handOver(to: Log, isDryRun: boolean): ReturnType<LogMover['handOver']> {
+  async handOver(to: Log, sealed: Sealed | undefined): ReturnType<LogMover['handOver']> {
     const topics = await this.topics()
     const { from } = this.#logs
-    if (from === undefined || topics.length === 0) return { topics: [] }
+    if (from === undefined) return { topics: [], lost: [] }
     const parts = { ...this.#options, store: this.#options.from, from, to }
-    await checkHandOver(parts, topics)
+    const lost = await checkHandOver(parts, topics)
     return {
       topics: topics.map(({ name }) => name),
-      messages: isDryRun ? undefined : await handOver(parts, topics),
+      messages: sealed && (await handOver(parts, topics, sealed)),
+      lost,
     }
   }
 

@@ -11,9 +11,10 @@ import type { OperatorCalls } from '../../../cluster/operating/operator-calls.ts
 import type { ServedSession } from '../../../cluster/serving/client-session.ts'
 import type { OwnedRequest } from '../../../cluster/serving/session-access.ts'
 import { topicSource } from './backup-topics.ts'
+import { sealKey, sealsIn } from '../../../core/contracts/seals.ts'
 
 /** A node's part in topics: it hosts partitions and serves their clients. */
-export function topicPlugin({ options: { world, log }, address, callsOf }: PluginNode): NodePlugin {
+export function topicPlugin({ options: { world, log }, address, callsOf, home }: PluginNode): NodePlugin {
   const pacer = new ReadPacer(world)
   let catalog: TopicCatalog | undefined
   return {
@@ -31,7 +32,11 @@ export function topicPlugin({ options: { world, log }, address, callsOf }: Plugi
     },
     start(cluster) {
       catalog = new TopicCatalog(cluster.system)
-      const server = new TopicServer({ ...cluster, catalog })
+      const server = new TopicServer({
+        ...cluster,
+        catalog,
+        seal: () => sealsIn(home().model.get(sealKey)).log,
+      })
       const { leaderCalls, ownCalls } = new TopicRegistry({ ...cluster, catalog })
       return {
         leaderCalls,

@@ -2,7 +2,7 @@ import { type AlthingError, asAlthingError, refusal, withOutcome } from '../../.
 import type { Partition } from '../../../core/contracts/log.ts'
 import { checkPartition, checkTopicName } from '../../../core/contracts/log-arguments.ts'
 import type { World } from '../../../core/contracts/world.ts'
-import { isCommand } from '../model/commands.ts'
+import { isCommand, isAppend } from '../model/commands.ts'
 import type { GroupId } from '../../../cluster/replication/group-id.ts'
 import type { ReplicatedGroup } from '../../../cluster/replication/replicated-group.ts'
 import type { Callback, GroupCopy } from '../../../cluster/store/group-copy.ts'
@@ -14,6 +14,7 @@ import type { Plain } from '../../../cluster/operating/operator-calls.ts'
 import { isWhole, malformed } from '../../../cluster/client/protocol.ts'
 import { whenCurrent } from '../../../cluster/node/when-current.ts'
 import { topicVerbs } from './topic-calls.ts'
+import { sealedError } from '../../../core/contracts/seals.ts'
 
 export interface TopicServerOptions {
   readonly world: World
@@ -23,6 +24,8 @@ export interface TopicServerOptions {
   readonly groups: KnownGroups
   readonly copies: ReadonlyMap<GroupId, GroupCopy>
   readonly book: AddressBook
+  /** The forwarding note, if the topics have moved. */
+  seal(): string | undefined
 }
 
 /** Who asks, as the connection knows it. */
@@ -86,6 +89,8 @@ export class TopicServer {
     const copy = this.#options.copies.get(id)
     if (!(copy instanceof PartitionHost) || copy.group.role !== 'leader')
       throw this.#elsewhere(partition, id, copy)
+    const note = isAppend(request) ? this.#options.seal() : undefined
+    if (note !== undefined) throw sealedError(note)
     copy.ask(request, (error, answer) => {
       // A copy that has moved away says that it is closed, but this node serves on.
       const isGone = error?.code === 'closed'

@@ -1,9 +1,17 @@
 import { byField } from '../../../core/metrics/metric-table.ts'
 import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
 import { summarizeUnfinished } from '../../workflows/unfinished.ts'
+import { stuck } from '../../../server/diagnosis/finding.ts'
+import { counted } from '../../../core/base/counted.ts'
 
 export const plugin = blockMetrics({
   read: async ({ store, timeoutMs }) => (await summarizeUnfinished(store, 0, { timeoutMs })).counts,
+  findings: (counts) =>
+    counts
+      .filter(({ parked }) => parked > 0)
+      .map(({ name, parked }) =>
+        stuck('parked-workflows', name, `'${name}' has ${counted(parked, 'parked workflow')}`, ['tx list']),
+      ),
   table: {
     'transactions{name,state}': [
       'Unfinished sagas and transactions, by state: open (all of them), failing, or parked (waiting for an operator)',

@@ -35,7 +35,9 @@ export async function preparedParticipant<Connection, Payload>(
   /** False: nothing is prepared under this name. */
   const finish = (verb: 'commit' | 'rollback', branch: Branch): Promise<boolean> =>
     database
-      .borrow((connection) => database.query(connection, `${verb} prepared '${nameOf(branch)}'`))
+      .borrow((connection) => database.query(connection, `${verb} prepared '${nameOf(branch)}'`), {
+        signal: branch.signal,
+      })
       .then(
         () => true,
         (error: { code?: string }) => (error.code === undefinedObject ? false : Promise.reject(error)),
@@ -68,7 +70,9 @@ export async function preparedParticipant<Connection, Payload>(
     },
     async abort(branch) {
       await finish('rollback', branch)
-      const isNew = await database.transaction((connection) => fence(table, connection, branch, 'aborted'))
+      const isNew = await database.transaction((connection) => fence(table, connection, branch, 'aborted'), {
+        signal: branch.signal,
+      })
       if (!isNew && (await state(branch)) === 'committed') throw refusedCall('abort', branch, 'committed')
     },
   }

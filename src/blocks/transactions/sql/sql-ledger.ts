@@ -24,6 +24,7 @@ export function sqlLedger<Connection>(table: SqlTable<Connection>): Ledger<Conne
     if (await table.addNew(connection, { id, due_ms: neverMs })) return undefined
     return (await table.query<Row>(connection, locking, id)).rows.flatMap(entryIn)[0]
   }
+  const background = table.withTimeout()
   return {
     change: ({ id, signal }, decide) =>
       table.withRow(
@@ -38,9 +39,7 @@ export function sqlLedger<Connection>(table: SqlTable<Connection>): Ledger<Conne
     read: async (id) => (await table.alone<Row>(select, id)).rows.flatMap(entryIn)[0],
     undecided: async () =>
       (
-        await table
-          .withTimeout()
-          .alone<Row>(`select entry from TABLE where due_ms = ? limit ${undecidedMax}`, neverMs)
+        await background.alone<Row>(`select entry from TABLE where due_ms = ? limit ${undecidedMax}`, neverMs)
       ).rows.flatMap(entryIn),
   }
 }

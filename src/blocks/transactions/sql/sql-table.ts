@@ -17,10 +17,11 @@ export interface TableOptions {
 export const neverMs = Number.MAX_SAFE_INTEGER
 
 /** Drivers wait forever by default, for a free connection and for an answer. */
-const backgroundTimeoutMs = 30_000
+const backgroundTimeoutMs = { usual: 10_000, slow: 30_000 }
 /** Transactions that may wait in a pool. More would reach its timeout, and starve its other users. */
 const maxConnecting = 16
 const gates = new WeakMap<object, EntryGate>()
+const slowForMs = 600_000
 const pruneMs = 60_000
 const prunedMax = 500
 const conflictsMax = 50
@@ -49,6 +50,8 @@ export class SqlTable<Connection> {
   readonly #settings = new WeakMap<object, Settings>()
   #prunedMs = -Infinity
   #hasTimeout = false
+  /** Until then, the database counts as slow rather than silent. */
+  #slowUntilMs = -Infinity
 
   constructor(world: World, database: SqlDatabase<Connection>, name: string, schema?: string) {
     if (typeof database?.borrow !== 'function')
@@ -65,7 +68,7 @@ export class SqlTable<Connection> {
     this.name = schema === undefined ? name : `${schema}.${name}`
   }
 
-  /** The same table for a background loop: {@link alone} gives up after 30 seconds. */
+  /** The same table for a background loop: {@link alone} gives up after 10 seconds, or 30 on a slow database. */
   withTimeout(): SqlTable<Connection> {
     const table = new SqlTable(this.world, this.database, this.name)
     table.#hasTimeout = true
@@ -151,7 +154,13 @@ export class SqlTable<Connection> {
   alone<Row = never>(sql: string, ...values: SqlValue[]): Promise<SqlResult<Row>> {
     const run = (signal?: AbortSignal): Promise<SqlResult<Row>> =>
       this.database.transaction((connection) => this.query<Row>(connection, sql, ...values), { signal })
-    return this.#hasTimeout ? withinTime(this.world, backgroundTimeoutMs, undefined, run) : run()
+    if (!this.#hasTimeout) return run()
+    const { usual, slow } = backgroundTimeoutMs
+    const { clock } = this.world
+    const startMs = clock.monotonicMs()
+    return withinTime(this.world, startMs < this.#slowUntilMs ? slow : usual, undefined, run).finally(() => {
+      if (clock.monotonicMs() - startMs > usual / 2) this.#slowUntilMs = startMs + slowForMs
+    })
   }
 
   /** False: there is a row with this id. Waits for a transaction that is adding one. */

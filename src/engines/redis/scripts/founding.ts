@@ -11,7 +11,8 @@ local types = { 'hash', 'zset', 'hash', 'hash', 'hash', 'hash', 'zset', 'zset', 
 for i, wanted in ipairs(types) do
   local found = call('TYPE', KEYS[i])
   if type(found) == 'table' then found = found.ok end
-  if found ~= 'none' and found ~= wanted then fail('ALTHINGTYPE', KEYS[i] .. ' is a ' .. found .. ', not a ' .. wanted) end
+  local isSeal = KEYS[i] == MARKS and found == 'list'
+  if not isSeal and found ~= 'none' and found ~= wanted then fail('ALTHINGTYPE', KEYS[i] .. ' is a ' .. found .. ', not a ' .. wanted) end
 end
 local info = call('INFO', 'server', 'replication')
 if not string.find(info, 'role:master', 1, true) then fail('READONLY', 'this server is a replica') end

@@ -150,7 +150,7 @@ local keepRevisions, keepMs = takeNumber(), takeNumber()
 readClock()
 local wanted = 0
 if keepRevisions > 0 and revision - compacted > keepRevisions * 1.5 then wanted = revision - keepRevisions end
-if keepMs > 0 then
+if keepMs > 0 and call('TYPE', MARKS).ok ~= 'list' then
   call('ZADD', MARKS, 'NX', digits(now), digits(revision))
   local old = call('ZREVRANGEBYSCORE', MARKS, digits(now - keepMs), '-inf', 'LIMIT', 0, 1)[1]
   if old then

@@ -8,6 +8,17 @@ export const producersMax = 10_000
 const needsRoom = '#!lua\n'
 const whereFull = '#!lua flags=allow-oom\n'
 
+/** After a move, the key of the topics is a list that holds the forwarding note. */
+const lookUp = `
+local TOPICS, note = KEYS[1]
+local settings = redis.pcall('HGET', TOPICS, ARGV[1] or '')
+if type(settings) == 'table' then
+  TOPICS, note = TOPICS .. '-sealed', redis.call('LRANGE', TOPICS, 0, 0)[1]
+  settings = redis.call('HGET', TOPICS, ARGV[1] or '')
+end
+`
+const unlessSealed = "if note then return redis.error_reply('ALTHINGSEALED ' .. note) end"
+
 /**
  *     TOPICS   hash    name -> settings as JSON
  *     BATCHES  stream  an entry for each append. Its id is the offset after its last record; its fields are the first offset, the time, the bytes of all
@@ -18,8 +29,8 @@ const whereFull = '#!lua flags=allow-oom\n'
  *
  * ARGV begins with the topic and the partition. Numbers are answered as text, since Lua's own forms lose digits.
  */
-const partition = `
-local TOPICS, BATCHES, STATE, STAMPS, SEEN = KEYS[1], KEYS[2], KEYS[3], KEYS[4], KEYS[5]
+const partition = `${lookUp}
+local BATCHES, STATE, STAMPS, SEEN = KEYS[2], KEYS[3], KEYS[4], KEYS[5]
 local call = redis.call
 local function digits(number) return string.format('%.0f', number) end
 local function nowMs()
@@ -27,7 +38,6 @@ local function nowMs()
   return time[1] * 1000 + math.floor(time[2] / 1000)
 end
 
-local settings = call('HGET', TOPICS, ARGV[1])
 settings = settings and cjson.decode(settings)
 if not settings or tonumber(ARGV[2]) >= settings.partitions then return { 'not-found' } end
 local state = call('HMGET', STATE, 'start', 'next', 'time', 'bytes')
@@ -148,7 +158,7 @@ return { 'ok' }
 
 /** KEYS: the topics, then each partition's stream. ARGV: name, settings. */
 const create = `
-local known, wanted = redis.call('HGET', KEYS[1], ARGV[1]), cjson.decode(ARGV[2])
+local known, wanted = settings, cjson.decode(ARGV[2])
 known = known and cjson.decode(known)
 if known and known.partitions ~= wanted.partitions then return { 'conflict', tostring(known.partitions) } end
 redis.call('HSET', KEYS[1], ARGV[1], ARGV[2])
@@ -162,18 +172,18 @@ return { 'ok' }
 
 /** KEYS: the topics, then all keys that the topic may have. ARGV: name. */
 const remove = `
-if redis.call('HEXISTS', KEYS[1], ARGV[1]) == 0 then return { 'not-found' } end
+if not settings then return { 'not-found' } end
 redis.call('UNLINK', unpack(KEYS, 2))
-redis.call('HDEL', KEYS[1], ARGV[1])
+redis.call('HDEL', TOPICS, ARGV[1])
 return { 'ok' }
 `
 
 export const topicScripts = {
   // Also where the memory is full: a shorter retention makes room.
-  create: script('create', whereFull, create),
-  topics: script('topics', whereFull, "return { 'ok', redis.call('HVALS', KEYS[1]) }"),
-  remove: script('remove', whereFull, remove),
-  append: script('append', needsRoom, partition, append),
+  create: script('create', whereFull, lookUp, unlessSealed, create),
+  topics: script('topics', whereFull, lookUp, "return { 'ok', redis.call('HVALS', TOPICS) }"),
+  remove: script('remove', whereFull, lookUp, remove),
+  append: script('append', needsRoom, partition, unlessSealed, append),
   read: script('read', whereFull, partition, read),
   state: script('state', whereFull, partition, state),
   offsetAt: script('offsetAt', whereFull, partition, offsetAt),

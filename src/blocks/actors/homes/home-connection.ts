@@ -1,0 +1,114 @@
+import { detached } from '../../../core/base/async-context.ts'
+import { homeLoggers } from '../../../core/block/opened-store.ts'
+import { failureListeners, noteFailure } from '../../../core/contracts/background-failure.ts'
+import { AlthingError, asAlthingError, isAlthingError } from '../../../core/contracts/errors.ts'
+import type { Store, Watch, WatchBatch } from '../../../core/contracts/store.ts'
+import type { World } from '../../../core/contracts/world.ts'
+
+/** A new address or login may cure these. */
+const curable = new Set([
+  'unavailable',
+  'timeout',
+  'unauthenticated',
+  'permission-denied',
+  'not-found',
+  'closed',
+])
+const lookupGapMs = 1_000
+
+/** Keeps a home usable when its URL or login changes. After a failure, it looks the home up again. */
+export class HomeConnection {
+  /** Stays the same object when the connection is replaced. */
+  readonly store: Store
+  readonly #world: World
+  readonly #name: string
+  readonly #reopen: () => Promise<Store>
+  readonly #watches = new Set<Watch>()
+  #current: Store
+  #lookup: Promise<unknown> | undefined
+  #nextLookupMs = -Infinity
+
+  /** `reopen` must check that the store answers, and holds this home. */
+  constructor(world: World, name: string, first: Store, reopen: () => Promise<Store>) {
+    this.#world = world
+    this.#name = name
+    this.#current = first
+    this.#reopen = reopen
+    const calls: Partial<Store> = {
+      range: (...given) => this.#call((store) => store.range(...given)),
+      txn: (...given) => this.#call((store) => store.txn(...given)),
+      grantLease: (...given) => this.#call((store) => store.grantLease(...given)),
+      watch: (request) => {
+        const watch = this.#current.watch(request)
+        return Object.assign(this.#follow(this.#current, watch), { close: () => watch.close() })
+      },
+    }
+    this.store = new Proxy(calls as Store, {
+      get: (_, field) => {
+        if (Object.hasOwn(calls, field)) return Reflect.get(calls, field)
+        const value: unknown = Reflect.get(this.#current, field)
+        return typeof value === 'function' ? value.bind(this.#current) : value
+      },
+    })
+  }
+
+  #call<T>(call: (store: Store) => Promise<T>): Promise<T> {
+    const store = this.#current
+    return call(store).catch((error: unknown) => this.#fail(store, error))
+  }
+
+  /** An idle host only watches, and a watch hides outages. The engine's own chores notice them. */
+  async *#follow(store: Store, watch: Watch): AsyncGenerator<WatchBatch> {
+    const logger = homeLoggers.get(store)
+    const listeners = logger && failureListeners(logger)
+    const check = (): void => void this.#lookUp()
+    listeners?.add(check)
+    this.#watches.add(watch)
+    try {
+      yield* watch
+    } catch (error) {
+      await this.#fail(store, error)
+    } finally {
+      listeners?.delete(check)
+      this.#watches.delete(watch)
+    }
+    if (store !== this.#current) throw this.#replaced({})
+  }
+
+  /** A refusal by a connection that has been replaced is only an outage, so callers retry. */
+  async #fail(store: Store, thrown: unknown): Promise<never> {
+    const { code, retryable, outcome } = asAlthingError(thrown)
+    if (!curable.has(code)) throw thrown
+    const lookup = store === this.#current ? this.#lookUp() : undefined
+    if (retryable || code === 'timeout') throw thrown
+    const problem = await lookup
+    const isRetired = code === 'closed' && homeLoggers.has(store) && !isAlthingError(problem, 'closed')
+    throw isRetired || store !== this.#current ? this.#replaced({ cause: thrown, outcome }) : thrown
+  }
+
+  #replaced(options: Partial<Pick<AlthingError, 'cause' | 'outcome'>>): AlthingError {
+    return new AlthingError('unavailable', `reconnecting to the home '${this.#name}'`, options)
+  }
+
+  /** Resolves with the error, if the home is still unusable. */
+  #lookUp(): Promise<unknown> | undefined {
+    if (this.#world.clock.monotonicMs() < this.#nextLookupMs) return this.#lookup
+    this.#nextLookupMs = Infinity
+    return (this.#lookup = detached(() => this.#reconnect()))
+  }
+
+  async #reconnect(): Promise<unknown> {
+    const { logger, clock } = this.#world
+    try {
+      const store = await this.#reopen()
+      if (store !== this.#current) for (const watch of this.#watches) watch.close()
+      this.#current = store
+      return undefined
+    } catch (error) {
+      noteFailure(logger, `cannot use the home '${this.#name}'`, error, { home: this.#name })
+      return error
+    } finally {
+      this.#nextLookupMs = clock.monotonicMs() + lookupGapMs
+    }
+  }
+}

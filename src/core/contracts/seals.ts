@@ -1,0 +1,45 @@
+// After a move, the old place refuses writes with a note that names the new one. Reads still work.
+import { objectFromBytes } from '../base/json-bytes.ts'
+import { type AlthingError, ifError, refusal } from './errors.ts'
+import type { KeyValue, Operation, ReadOptions, Store } from './store.ts'
+
+/** `store` is the keys and the jobs. */
+export const sealedParts = ['store', 'log', 'blobs'] as const
+export type SealedPart = (typeof sealedParts)[number]
+/** The forwarding note of each sealed part. */
+export type Seals = Readonly<Partial<Record<SealedPart, string>>>
+
+export const sealKey = '\u0001althing/migration-seal'
+
+/** For engines whose server must be told. Without a note, the function lifts the seal. It is idempotent. */
+export const serverSeals = new WeakMap<Store, (part: SealedPart, note?: string) => Promise<unknown>>()
+
+export function sealsIn(kv: KeyValue | undefined): Seals {
+  return (kv && objectFromBytes<Seals>(kv.value)) ?? {}
+}
+
+export async function readSeals(store: Store, call?: ReadOptions): Promise<Seals> {
+  return sealsIn((await store.range({ key: sealKey }, call).catch(ifError('permission-denied')))?.kvs[0])
+}
+
+/** Every release treats this code as one that only an operator can fix. */
+export function sealedError(note: string): AlthingError {
+  return refusal('permission-denied', note)
+}
+
+/** The cluster's own keys and the migration's markers sort before the seal, and stay writable. */
+export function breaksSeal(operation: Operation): boolean {
+  const { op, key, end = key } = { end: undefined, ...operation }
+  return op !== 'range' && (end === null || end > sealKey)
+}
+
+/** Seals a client, where no server can. */
+export function withSeal<Client>(
+  client: Client,
+  writes: readonly (keyof Client)[],
+  note: string | undefined,
+): Client {
+  if (note !== undefined)
+    for (const name of writes) client[name] = (() => Promise.reject(sealedError(note))) as never
+  return client
+}

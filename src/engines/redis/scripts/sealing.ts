@@ -1,0 +1,19 @@
+/** The identity of a sealed store is this, followed by the forwarding note. */
+export const sealedIdentity = 'sealed: '
+
+/**
+ * Earlier releases know no seal, so it breaks what their scripts check: the store's identity, and the types of two keys.
+ * KEYS: the store's, then the topics and where they are kept while sealed. ARGV: part, note or ''.
+ */
+export const sealMain = String.raw`
+local TOPICS, ASIDE, part, note = KEYS[11], KEYS[12], ARGV[1], ARGV[2]
+local key = part == 'log' and TOPICS or MARKS
+if part == 'blobs' or (call('TYPE', key).ok == 'list') == (note ~= '') then return end
+if part == 'store' then
+  local ids = call('HMGET', META, 'id', 'formerId')
+  call('HSET', META, 'id', note == '' and ids[2] or '${sealedIdentity}' .. note, 'formerId', ids[1])
+elseif note == '' and call('HLEN', ASIDE) > 0 then return call('RENAME', ASIDE, TOPICS)
+elseif note ~= '' and call('HLEN', TOPICS) > 0 then call('RENAME', TOPICS, ASIDE) end
+call('DEL', key)
+if note ~= '' then call('RPUSH', key, note) end
+`

@@ -1,0 +1,62 @@
+import { z } from 'zod'
+import { prefixRange } from '../../core/base/bytes.ts'
+import { grouped } from '../../core/base/grouped.ts'
+import { objectFromBytes } from '../../core/base/json-bytes.ts'
+import { failureReportsPrefix } from '../../core/block/failure-reports.ts'
+import type { ReadOptions, Store } from '../../core/contracts/store.ts'
+import { loadBlockMetrics, readGauges, type Scrape } from '../metrics/block-metrics.ts'
+import { type Finding, problem, warning } from './finding.ts'
+import { untraced } from '../../core/contracts/tracing.ts'
+
+const maxReports = 200
+const maxFindings = 20
+const shownPrograms = 3
+
+const failure = z.object({
+  message: z.string(),
+  error: z.string(),
+  subject: z.looseObject({}),
+  forMs: z.number(),
+})
+const report = z.object({ program: z.string(), failures: z.array(failure) })
+
+/** What keeps failing in the application's processes, by their own reports. Reads one page. */
+export async function processFindings(store: Store, call: ReadOptions = {}): Promise<Finding[]> {
+  const page = { ...prefixRange(failureReportsPrefix), limit: maxReports, skipCount: true }
+  const failures = (await store.range(page, call)).kvs
+    .flatMap(({ value }) => report.safeParse(objectFromBytes(value)).data ?? [])
+    .flatMap(({ program, failures }) => failures.map((each) => ({ ...each, program })))
+  return [...grouped(failures, ({ message }) => message)].map(([message, all]) => {
+    const { error, subject, forMs } = all.reduce((a, b) => (a.forMs < b.forMs ? b : a))
+    const programs = all.slice(0, shownPrograms).map(({ program }) => program)
+    if (all.length > shownPrograms) programs.push(`and ${all.length - shownPrograms} more`)
+    const fields = Object.entries(subject).map(([name, value]) => ` [${name}: ${JSON.stringify(value)}]`)
+    const text = `${message}${fields.join('')}${error && `: ${error}`}`
+    const advice = `read the log of ${programs.join('; ')}`
+    return ('home' in subject ? problem : warning)('processes', text, advice, { subject: message, forMs })
+  })
+}
+
+/** Dead letters, parked workflows and the like. Costs as much as the blocks' metrics, and skips those that it cannot read. */
+export async function workFindings(parts: Omit<Scrape, 'timeoutMs'>): Promise<Finding[]> {
+  const blocks = (await loadBlockMetrics()).filter(({ findings }) => findings !== undefined)
+  const gauges = await untraced(() => readGauges(blocks, { ...parts, timeoutMs: 5_000 }))
+  return blocks.flatMap(({ table, findings }) => {
+    const source = gauges.get(table)
+    return source === undefined
+      ? []
+      : (findings?.(source, parts.world.clock.wallMs()).slice(0, maxFindings) ?? [])
+  })
+}
+
+/** The leader looks regularly, for its alerts. Other nodes look only when asked. */
+export function nodeWorkFindings(
+  node: NonNullable<Scrape['node']>,
+  parts: Omit<Scrape, 'timeoutMs'>,
+  isAsked: boolean,
+): Promise<Finding[]> | undefined {
+  const isLeader = node.status().role === 'leader'
+  if (!isLeader && !isAsked) return undefined
+  const reading = [processFindings(parts.store), workFindings(isLeader ? { ...parts, node } : parts)]
+  return Promise.all(reading).then((all) => all.flat())
+}
