@@ -26,10 +26,15 @@ export interface ActorPeekOptions extends CallOptions {
    * never older than an earlier result of this handle. Default 0.
    */
   readonly maxStale?: Duration
+  /**
+   * Lets concurrent peeks with the same options share a request, and wait up to this long for each other. With
+   * 0, only those of one event-loop turn share. At most `'1s'`. Default: each peek is sent on its own.
+   */
+  readonly linger?: Duration
 }
 
 /** Selects a page of the actors that have stored a field. */
-export interface ActorPeekIdsOptions extends ActorPeekOptions {
+export interface ActorPeekIdsOptions extends Omit<ActorPeekOptions, 'linger'> {
   /** Only actors whose id starts with this text. */
   readonly prefix?: string
   /** The maximum number of results, from 1 to 1,000. Default 100. */

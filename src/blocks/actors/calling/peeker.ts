@@ -7,7 +7,7 @@ import {
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { checkedName } from '../../../core/block/names.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
-import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import { invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import {
   type CallOptions,
@@ -32,6 +32,7 @@ import type {
   ActorPeekIdsOptions,
   ActorPeekOptions,
 } from '../peek-types.ts'
+import { PeekBatches } from './peek-batches.ts'
 
 /** Reads of several partitions may share an operation. */
 interface Read {
@@ -42,9 +43,11 @@ interface Read {
 
 interface Settings extends CallOptions {
   readonly maxStaleMs: number
+  readonly lingerMs: number | undefined
 }
 
 const optionNames = ['maxStale', 'signal', 'timeoutMs']
+const valueOptionNames = [...optionNames, 'linger']
 const defaultTimeoutMs = 15_000
 const retryMs = 100
 
@@ -54,18 +57,20 @@ export class Peeker {
   readonly #locator: Locator
   /** For each home, the newest revision seen. It covers all writes acknowledged before `atMs`. */
   readonly #seen = new Map<Store, { revision: number; atMs: number }>()
+  readonly #batches: PeekBatches<Read>
   #partitions: number | undefined
 
   constructor(parts: ActorParts) {
     this.#parts = parts
     this.#locator = new Locator(parts, parts.kind.keys)
+    this.#batches = new PeekBatches(parts.world, limitsOf(parts.store.capabilities).txnOperationsMax)
   }
 
   async values(
     addresses: readonly (ActorFieldAddress | ActorEntryAddress)[],
     options: ActorPeekOptions = {},
   ): Promise<unknown[]> {
-    const settings = settingsOf(options, optionNames)
+    const settings = settingsOf(options, valueOptionNames)
     if (!Array.isArray(addresses))
       throw invalidArgument('addresses', addresses, 'a list of { id, field } or { id, map, key }')
     const partitions = this.#partitions ?? (await this.#countPartitions(settings))
@@ -73,7 +78,7 @@ export class Peeker {
       const partition = partitionOf(checkedName('id', address?.id), partitions)
       return { partition, operation: { op: 'range', key: this.#keyOf(address, partition) } }
     })
-    if (reads.length > 0) await this.#run(reads, settings)
+    if (reads.length > 0) await this.#share(reads, settings)
     return reads.map(({ found }) => found?.[0] && valueOf(found[0]))
   }
 
@@ -116,6 +121,23 @@ export class Peeker {
     if (!('map' in address)) return this.#rootOf(address.field) + byteStringFromText(address.id)
     const entry = `map\t${checkedName('map', address.map)}\t${checkedName('key', address.key)}`
     return this.#parts.kind.keys.data(partition, address.id, entry)
+  }
+
+  #share(reads: readonly Read[], settings: Settings): Promise<void> {
+    const { lingerMs, maxStaleMs, timeoutMs, signal } = settings
+    if (lingerMs === undefined) return this.#run(reads, settings)
+    const { homes } = this.#locator
+    // The outage of one home must not hold up the peeks at others.
+    const needed = homes && [...new Set(reads.map(({ partition }) => homeOf(homes, partition)))].sort().join()
+    const kind = `${lingerMs} ${maxStaleMs} ${timeoutMs} ${needed}`
+    const shared = this.#batches.add(kind, reads, lingerMs, (all) =>
+      this.#run(all, { lingerMs, maxStaleMs, timeoutMs }),
+    )
+    return untilAborted(shared, signal).catch((error: unknown) => {
+      // The forbidden key may be another peek's.
+      if (isAlthingError(error, 'permission-denied')) return this.#run(reads, settings)
+      throw error
+    })
   }
 
   async #run(reads: readonly Read[], settings: Settings): Promise<void> {
@@ -195,8 +217,10 @@ export class Peeker {
 
 function settingsOf(options: ActorPeekOptions, names: readonly string[]): Settings {
   assertKnownOptions(options, names)
-  const { maxStale = 0, signal, timeoutMs } = options
-  return { maxStaleMs: durationArgument('maxStale', maxStale), signal, timeoutMs }
+  const { maxStale = 0, linger, signal, timeoutMs } = options
+  const lingerMs = linger === undefined ? undefined : durationArgument('linger', linger)
+  if (lingerMs !== undefined && lingerMs > 1_000) throw invalidArgument('linger', linger, "at most '1s'")
+  return { maxStaleMs: durationArgument('maxStale', maxStale), lingerMs, signal, timeoutMs }
 }
 
 function valueOf({ key, value }: KeyValue): unknown {
