@@ -3,6 +3,7 @@ import { setTimeout as wait } from 'node:timers/promises'
 import type { MiddlewareHandler } from 'hono'
 import { type Althing, createMiddleware, open } from './althing.ts'
 import { Flags } from './flags.ts'
+import { embeddedBatching, remoteBatching } from './app/batching.ts'
 import { limits } from './app/limits.ts'
 import { onlineOnAll, tellOnline } from './app/online.ts'
 import { serviceNames, servicesOf } from './app/services/index.ts'
@@ -13,7 +14,7 @@ import { defaultPartitions } from './app/relays/event-log.ts'
 
 const usage = `Agora's worker: serves agents over HTTP and WebSocket, from a store of Althing's.
 
-  --store URL                 where the store is, such as althing://127.0.0.1:7400 (or $AGORA_STORE)
+  --store URL                 where the store is, such as file:./agora or althing://127.0.0.1:7400 (or $AGORA_STORE)
   --log URL                   where topics are, such as kafka://127.0.0.1:9092 (or $AGORA_LOG); default with the store
   --blobs URL                 where pictures are, such as s3://bucket (or $AGORA_BLOBS); default with the store
   --profiles URL              where edited profiles are, such as althing://127.0.0.1:7400?shards=profiles; default in the store
@@ -83,6 +84,7 @@ if (!features.every((each) => serviceNames.some((name) => name === each)))
 const settings = {
   services: servicesOf(serviceNames.filter((name) => features.includes(name))),
   wall: values.wall,
+  batching: /^(file|memory):/.test(values.store) ? embeddedBatching : remoteBatching,
   actors: {
     listen: values['actors-listen'] ?? `${host}:0`,
     ttl: 1_000 * flags.whole('actors-ttl', values['actors-ttl'], 2, 600),

@@ -4,10 +4,6 @@ import type { ServiceContext } from './service.ts'
 
 const retryMs = 1_000
 
-/** Althing's own background work wakes at the same multiples of the machine's monotonic clock. */
-const untilTickMs = (periodMs: number): number =>
-  periodMs + 1 - (Number(process.hrtime.bigint() / 1_000_000n) % periodMs)
-
 /** The work that services do between requests. It outlasts outages, and ends with the worker. */
 export class Background {
   readonly #context: Pick<ServiceContext, 'signal' | 'logError'>
@@ -17,7 +13,7 @@ export class Background {
     this.#context = context
   }
 
-  /** Runs `work` again and again, pausing for up to `pauseMs` after each turn. It gives up only if the engine lacks what the work needs. */
+  /** Runs `work` again and again, pausing for `pauseMs` after each turn. It gives up only if the engine lacks what the work needs. */
   repeat(work: (signal: AbortSignal) => Promise<unknown>, pauseMs = retryMs): void {
     this.#running.push(this.#repeat(work, pauseMs))
   }
@@ -56,7 +52,7 @@ export class Background {
         if (signal.aborted || isAlthingError(error, 'missing-guarantee')) return
         if (!isAlthingError(error) || !(error.retryable || error.code === 'lost')) logError(error)
       }
-      await wait(untilTickMs(pauseMs), undefined, { signal }).catch(() => {})
+      await wait(pauseMs, undefined, { signal }).catch(() => {})
     }
   }
 }

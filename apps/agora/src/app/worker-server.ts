@@ -6,7 +6,7 @@ import type { MiddlewareHandler } from 'hono'
 import { getRequestListener } from '@hono/node-server'
 import { Agora } from './agents/agora.ts'
 import { type ActorHost, type ActorHostOptions, type Althing, isAlthingError } from '../althing.ts'
-import { Beat } from './api/beat.ts'
+import { Backlog } from './api/backlog.ts'
 import { type Core, coreOperations } from './api/core-operations.ts'
 import { Findings } from './services/findings.ts'
 import { FrontDesk } from './api/front-desk.ts'
@@ -22,8 +22,9 @@ import { services } from './services/index.ts'
 import { Sockets } from './api/sockets.ts'
 import { WorkerCounters } from './worker-counters.ts'
 import { Background } from './background.ts'
+import { type Batching, remoteBatching } from './batching.ts'
 import { followOlderWorkers } from './older-workers.ts'
-import { EventLog, publishMs } from './relays/event-log.ts'
+import { EventLog } from './relays/event-log.ts'
 import { Relays } from './relays/relays.ts'
 import { Timelines } from './timelines/timelines.ts'
 import { warningOf } from './warning.ts'
@@ -44,6 +45,8 @@ export interface WorkerServerOptions {
   readonly middleware?: MiddlewareHandler | undefined
   /** How this worker hosts its share of the agents. */
   readonly actors?: ActorHostOptions
+  /** Default: {@link remoteBatching}. */
+  readonly batching?: Batching
   /** The number of relays of all workers together. Default 4. */
   readonly relayCount?: number
   /** True while workers of 0.1 or 0.2 run. */
@@ -61,12 +64,13 @@ export interface WorkerServerOptions {
 }
 
 /** A killed worker's agents wake elsewhere after about `ttl`. An agent stays awake for about as long as a visit lasts. */
-const hosting = { ttl: '3s', idle: '5m', deliveryLinger: publishMs } as const
+const hosting = { ttl: '3s', idle: '5m' } as const
 
 /** The two actor types, and what they depend on. */
 interface Hosted extends Pick<ServiceContext, 'log' | 'relays' | 'findings' | 'onPost'> {
   readonly agora: Agora
   readonly pictures: Pictures
+  readonly batching: Batching
   readonly agentHost: ActorHost
   readonly relayHost: ActorHost
 }
@@ -88,14 +92,14 @@ export class WorkerServer {
 
   private constructor(options: WorkerServerOptions, hosted: Hosted) {
     const { althing, id: workerId, online, wall, middleware, logError, hasOlderWorkers } = options
-    const { agora, pictures } = hosted
+    const { agora, pictures, batching } = hosted
     const background = new Background({ signal: this.#stop.signal, logError })
-    const [counters, beat] = [new WorkerCounters(), new Beat(options.linkWaitMs)]
+    const counters = new WorkerCounters()
     const warn = warningOf(althing, 'could not reach a relay or an agent; timelines may lag')
     this.#options = options
     this.#hosted = hosted
     this.#background = background
-    this.#timelines = new Timelines({ ...hosted, workerId, online, wall, background, counters, beat, warn })
+    this.#timelines = new Timelines({ ...hosted, workerId, online, wall, background, counters, warn })
     const { readers, catchUp, followChanges } = this.#timelines
     followOlderWorkers({ ...hosted, althing, followChanges, background, hasOlderWorkers })
     background.keepOpen(async () => {
@@ -111,7 +115,6 @@ export class WorkerServer {
     const api = createHttpApi({
       ...core,
       desk,
-      beat,
       pictures,
       middleware,
       isDraining,
@@ -128,7 +131,8 @@ export class WorkerServer {
       workerId,
       ofServices,
       traceShare,
-      beat,
+      backlog: new Backlog(options.linkWaitMs),
+      batching,
       catchUp,
       sessions: new LinkSessions(core.audience),
     })
@@ -248,7 +252,7 @@ export class WorkerServer {
 }
 
 async function hostActors(options: WorkerServerOptions): Promise<Hosted> {
-  const { althing, logError, hasOlderWorkers } = options
+  const { althing, logError, hasOlderWorkers, batching = remoteBatching } = options
   const listeners: ((post: Post) => void)[] = []
   const onPublished = (post: Post): void => {
     for (const listener of listeners) listener(post)
@@ -257,7 +261,7 @@ async function hostActors(options: WorkerServerOptions): Promise<Hosted> {
   const [pictures, findings] = [new Pictures(althing, logError), new Findings()]
   const agora = new Agora({ althing, log, pictures, hasOlderWorkers, wallMs: () => Date.now() })
   const relays = new Relays(althing, { log, findings, logError })
-  const settings = { ...hosting, ...options.actors }
+  const settings = { ...hosting, ...batching.actors, ...options.actors }
   const { ttl, listen, advertise } = settings
   const address = { ...(listen && { listen }), ...(advertise && { advertise }) }
   // Both may share a fixed port. Agents start last, so that workers of 0.2 reach them.
@@ -269,6 +273,7 @@ async function hostActors(options: WorkerServerOptions): Promise<Hosted> {
     log,
     relays,
     findings,
+    batching,
     agentHost,
     relayHost,
     onPost: (each) => void listeners.push(each),

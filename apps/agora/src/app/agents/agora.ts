@@ -6,7 +6,6 @@ import { limits } from '../limits.ts'
 import type { Pictures } from './pictures.ts'
 import { EventLog } from '../relays/event-log.ts'
 import { Feeds } from './feeds.ts'
-import { SharedReads } from '../shared-reads.ts'
 import { type AgentRecord, agentRecord, hashOf, type Post, type Profile, splitPostId } from './records.ts'
 import type { MailboxMethods } from './mailbox.ts'
 
@@ -37,9 +36,6 @@ export class Agora {
   /** The addresses of pictures whose posts are forgotten or hidden. */
   readonly unusedPictures: Queue<string>
   readonly #options: AgoraOptions
-  readonly #records = new SharedReads((handles) =>
-    this.actors.peek<AgentRecord | null>(handles.map((id) => ({ id, field: 'agents' }))),
-  )
   /** Hashes of tokens, which never change, by handle. It spares HTTP requests a call. */
   readonly #tokenHashes = new Map<string, string>()
 
@@ -76,8 +72,8 @@ export class Agora {
   }
 
   /** Like {@link authenticate}, for a connection, which needs to know whom the agent follows. */
-  async signIn(handle: string, token: string): Promise<Identity> {
-    const identity = await this.#identityOf(handle)
+  async signIn(handle: string, token: string, lingerMs = 0): Promise<Identity> {
+    const identity = await this.#identityOf(handle, lingerMs)
     assertToken(identity?.tokenHash, token)
     return identity as Identity
   }
@@ -161,8 +157,8 @@ export class Agora {
   }
 
   /** Wakes no actor, so agents can sign in while their hosts fail over. Only the actor can complete an older record. */
-  async #identityOf(handle: string): Promise<Identity | null> {
-    const [record] = await this.#records.read([handle])
+  async #identityOf(handle: string, linger = 0): Promise<Identity | null> {
+    const [record] = await this.actors.peek<AgentRecord | null>([{ id: handle, field: 'agents' }], { linger })
     if (record === undefined || record === null) return null
     const { tokenHash, follows, followChanges: version = 0 } = record
     return follows === undefined

@@ -22,6 +22,7 @@ export class Feeds {
     { limit, ...options }: ActorPeekOptions & { readonly limit?: number },
   ): Promise<Post[][]> {
     const listed = await this.#list([...new Set(authors)], options, limit)
+    if (listed.length === 0) return authors.map(() => [])
     const feeds = new Map<string, Post[]>()
     for (const post of await this.#load(listed))
       if (feeds.get(post.author)?.push(post) === undefined) feeds.set(post.author, [post])
@@ -48,7 +49,8 @@ export class Feeds {
     const missing = listed.filter(({ post }) => post === undefined)
     const entries = missing.map(({ author: id, number }) => ({ id, map: postsMap, key: `${number}` }))
     // A peek is never older than the one before it, which listed these posts.
-    const loaded = (await this.#actors.peek<Post>(entries, { timeoutMs: 5_000, maxStale: '1m' })).values()
+    const options = { timeoutMs: 5_000, maxStale: '1m', linger: 0 } as const
+    const loaded = (await this.#actors.peek<Post>(entries, options)).values()
     return listed
       .flatMap(({ post }) => post ?? loaded.next().value ?? [])
       .filter(({ hidden }) => hidden !== true)

@@ -2,7 +2,6 @@ import { type Context, Hono, type MiddlewareHandler } from 'hono'
 import { bodyLimit } from 'hono/body-limit'
 import type { ContentfulStatusCode } from 'hono/utils/http-status'
 import { AlthingError, type ErrorCode } from '../../althing.ts'
-import type { Beat } from './beat.ts'
 import { type Core, makePost } from './core-operations.ts'
 import { handleForm, parseForm, postForm, profileForm, registrationForm } from './forms.ts'
 import { type FrontDesk, retryKeyOf } from './front-desk.ts'
@@ -15,7 +14,6 @@ import { sessionHeader } from '../agents/profile-edits.ts'
 
 export interface HttpApiOptions extends Core {
   readonly desk: FrontDesk
-  readonly beat: Beat
   readonly pictures: Pictures
   readonly metrics: () => string
   readonly isDraining: () => boolean
@@ -84,7 +82,6 @@ function addOperation(api: Hono, operation: Operation, options: HttpApiOptions):
     const given = hasBody ? await jsonOf(context) : { ...req.query(), ...req.param() }
     const input =
       operation.fromHttp === undefined ? given : operation.fromHttp(given as Record<string, string>)
-    await options.beat.next()
     const result = await operation.run(parseForm(operation.form, input), callOf(context, operation.name, as))
     options.counters.countInteraction(operation.name)
     return context.body(encodeResult(result), operation.status ?? 200, { 'content-type': 'application/json' })

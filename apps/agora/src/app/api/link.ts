@@ -2,7 +2,8 @@ import type { z } from 'zod'
 import type { Agora } from '../agents/agora.ts'
 import { AlthingError, trace } from '../../althing.ts'
 import type { Audience, SharedPost } from '../timelines/audience.ts'
-import type { Beat } from './beat.ts'
+import type { Backlog } from './backlog.ts'
+import type { Batching } from '../batching.ts'
 import type { ClientSocket, Conversation } from './client-socket.ts'
 import { attachForm, parseForm } from './forms.ts'
 import { type FrontDesk, retryKeyOf } from './front-desk.ts'
@@ -15,7 +16,8 @@ import type { WorkerCounters } from '../worker-counters.ts'
 export interface LinkOptions {
   readonly agora: Agora
   readonly audience: Audience
-  readonly beat: Beat
+  readonly backlog: Backlog
+  readonly batching: Batching
   readonly catchUp: CatchUp
   readonly sessions: LinkSessions
   readonly desk: FrontDesk
@@ -32,7 +34,7 @@ interface Request {
   readonly cached?: unknown
 }
 
-/** A frame is sent once it has this many characters, else at the beat. */
+/** A frame is sent once it has this many characters, else at the end of the turn. */
 const frameLength = 128 * 1024
 const done = {}
 const shedJson = JSON.stringify(
@@ -71,10 +73,10 @@ export class Link implements Conversation, Carrier {
         'a frame is an array of requests, each with an id: a whole number, or text of at most 64 characters',
       )
     if (!this.#socket.isOpen) return
-    const { beat } = this.#options
-    const waiting = beat.isBackedUp ? this.#answerFromCache(frame) : frame
+    const { backlog } = this.#options
+    const waiting = backlog.isBackedUp ? this.#answerFromCache(frame) : frame
     this.#underWay += 1
-    beat.start(waiting.length, (isShed) => {
+    backlog.start(waiting.length, (isShed) => {
       for (const request of waiting) {
         if (isShed && request.op !== 'detach') this.#shed(request)
         else this.#take(request)
@@ -102,8 +104,8 @@ export class Link implements Conversation, Carrier {
   }
 
   end(): void {
-    // Behind the frames that came before the end, and wait for the beat.
-    this.#options.beat.start(0, () => this.#options.sessions.leave(this, this.#session))
+    // Behind the frames that came before the end, and still wait.
+    this.#options.backlog.start(0, () => this.#options.sessions.leave(this, this.#session))
   }
 
   replaced(): void {
@@ -147,7 +149,7 @@ export class Link implements Conversation, Carrier {
     const { counters } = this.#options
     this.#underWay += 1
     counters.linkRequestsUnderWay += 1
-    const leave = this.#options.beat.inFlight.enter()
+    const leave = this.#options.backlog.inFlight.enter()
     const ended = (): void => {
       leave()
       counters.linkRequestsUnderWay -= 1
@@ -192,11 +194,9 @@ export class Link implements Conversation, Carrier {
   }
 
   #attach({ as, token, since }: z.infer<typeof attachForm>): Promise<object> {
-    const { agora, audience, beat, catchUp } = this.#options
-    const signIn = () => agora.signIn(as, token)
+    const { agora, audience, batching, catchUp } = this.#options
     // An agent that has lost its connection has waited long enough.
-    const turn = since === undefined ? beat.nextReads('signIns') : undefined
-    const attached = (turn?.then(signIn) ?? signIn()).then((identity) => {
+    const attached = agora.signIn(as, token, since === undefined ? batching.signInMs : 0).then((identity) => {
       if (this.#socket.isOpen && !this.#session.attached.has(as)) {
         if (audience.size >= limits.onlineMax)
           throw refusal(`the worker is at its bound of ${limits.onlineMax} agents`, 'overloaded')
@@ -234,7 +234,7 @@ export class Link implements Conversation, Carrier {
     this.#frame += this.#frame === '' ? `[${item}` : `,${item}`
     if (this.#isFlushDue) return
     this.#isFlushDue = true
-    this.#options.beat.flush(this.#flushDue)
+    setImmediate(this.#flushDue)
   }
 
   readonly #flushDue = (): void => {

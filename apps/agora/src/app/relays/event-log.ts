@@ -12,8 +12,6 @@ export type AgentEvent = Post | FollowsChanged
 export const isPost = (event: AgentEvent): event is Post => 'id' in event
 
 export const defaultPartitions = 4
-/** Under load, events are published at multiples of this on the wall clock. */
-export const publishMs = 250
 /** A reader starts this many events back. */
 const history = 1_000
 

@@ -131,7 +131,7 @@ export class FanOut {
 
   async #nextEvent(session: Session): Promise<void> {
     await new Promise<void>((resolve) => {
-      const timer = setTimeout(() => session.wake?.(), waitMs - (Date.now() % waitMs))
+      const timer = setTimeout(() => session.wake?.(), waitMs)
       session.wake = () => {
         session.wake = undefined
         clearTimeout(timer)

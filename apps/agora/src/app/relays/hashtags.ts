@@ -11,6 +11,7 @@ const hashtag =
   /(?<![\p{L}\p{M}\p{N}_/&#])#(?=[\p{N}_]*\p{L})([\p{L}\p{M}\p{N}_]{1,32})(?![\p{L}\p{M}\p{N}_])/gu
 
 export function hashtagsIn(text: string): Hashtag[] {
+  if (!text.includes('#')) return []
   return [...text.matchAll(hashtag)].map((match) => ({
     at: match.index,
     length: match[0].length,

@@ -1,30 +1,25 @@
-import { setTimeout as wait } from 'node:timers/promises'
 import type { Agora } from '../agents/agora.ts'
 import type { Post } from '../agents/records.ts'
-import type { Beat } from '../api/beat.ts'
 import type { Background } from '../background.ts'
-import { type EventLog, isPost, publishMs } from '../relays/event-log.ts'
+import type { Batching } from '../batching.ts'
+import { type EventLog, isPost } from '../relays/event-log.ts'
 import type { Delivery } from '../relays/fan-out.ts'
 import type { Relays } from '../relays/relays.ts'
 import { replayMs, Subscription } from '../relays/subscription.ts'
 import type { WorkerCounters } from '../worker-counters.ts'
 import { Audience, type ReadFeeds } from './audience.ts'
-import { SharedReads } from '../shared-reads.ts'
 import { CatchUp } from './catch-up.ts'
 import { FollowChanges } from './follow-changes.ts'
 import { Readers, type ReadersOptions } from './readers.ts'
 
 export interface TimelinesOptions extends Omit<ReadersOptions, 'subscribe'> {
   readonly agora: Agora
-  readonly beat: Beat
+  readonly batching: Batching
   readonly log: EventLog
   readonly relays: Relays
   readonly counters: WorkerCounters
   readonly background: Background
 }
-
-/** Polls follow each batch of events by this time, so that they share their frames and seldom wait. */
-const pollDelayMs = 80
 
 /** Keeps this worker's agents and pages up to date. It subscribes only to the authors and tags that they follow. */
 export class Timelines {
@@ -35,19 +30,15 @@ export class Timelines {
   readonly #options: TimelinesOptions
 
   constructor(options: TimelinesOptions) {
-    const { agora, log, findings, background } = options
+    const { agora, log, findings, background, batching } = options
     this.#options = options
     const subscriptions = Array.from({ length: log.partitions }, (_, partition) =>
       this.#subscriptionTo(partition),
     )
     const visible = (posts: readonly Post[]) =>
       posts.length === 0 ? posts : posts.filter(({ id }) => !findings.isHidden(id))
-    const reads = new SharedReads(async (authors) => {
-      const feeds = await agora.feeds.of(authors, { maxStale: replayMs })
-      return feeds.map(visible)
-    })
-    const readFeeds: ReadFeeds = (authors) =>
-      options.beat.nextReads('feeds')?.then(() => reads.read(authors)) ?? reads.read(authors)
+    const readFeeds: ReadFeeds = async (authors) =>
+      (await agora.feeds.of(authors, { maxStale: replayMs, linger: batching.feedsMs })).map(visible)
     this.audience = new Audience(readFeeds, (author, isWanted) =>
       subscriptions[log.partitionOf(author)]?.set(author, isWanted),
     )
@@ -64,15 +55,11 @@ export class Timelines {
       warn: options.warn,
     })
     findings.onHide((id) => this.audience.withdraw(id))
-    let beat: Promise<unknown> | undefined
     for (const subscription of subscriptions)
-      background.repeat(async (signal) => {
-        while (!signal.aborted) {
-          await subscription.receive().catch((error: unknown) => signal.aborted || options.warn(error))
-          const delayMs = publishMs - ((Date.now() - pollDelayMs) % publishMs)
-          await (beat ??= wait(delayMs, undefined, { signal }).finally(() => (beat = undefined)))
-        }
-      })
+      background.repeat(
+        (signal) => subscription.receive().catch((error: unknown) => signal.aborted || options.warn(error)),
+        batching.pollMs,
+      )
   }
 
   close(): void {

@@ -1,0 +1,25 @@
+/** How long work may wait to share a request, in milliseconds. */
+export interface Batching {
+  /** The options of the agents' host. */
+  readonly actors: { readonly linger?: number; readonly deliveryLinger: number }
+  readonly signInMs: number
+  readonly feedsMs: number
+  /** Between two polls of a relay. */
+  readonly pollMs: number
+}
+
+/** Each request to the store wakes other processes, and many need a round of consensus. */
+export const remoteBatching: Batching = {
+  actors: { deliveryLinger: 250 },
+  signInMs: 60,
+  feedsMs: 20,
+  pollMs: 200,
+}
+
+/** Reads are function calls, and a large batch would hold up the only event loop. */
+export const embeddedBatching: Batching = {
+  actors: { linger: 5, deliveryLinger: 50 },
+  signInMs: 0,
+  feedsMs: 0,
+  pollMs: 50,
+}
