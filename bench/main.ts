@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { benchAgora, benchAgoraSize, benchAgoraSteps } from './areas/agora.ts'
+import { benchAgora, benchAgoraOperations, benchAgoraSize, benchAgoraSteps } from './areas/agora.ts'
 import { benchActors } from './areas/actors.ts'
 import { benchCache } from './areas/cache.ts'
 import { benchRedis } from './areas/redis.ts'
@@ -79,6 +79,7 @@ const peers = { etcd, nats } as const
 function run(options: BenchOptions, print: (text: string) => void): Promise<AreaResult> {
   const { area, peer } = options
   if (area === 'agora') return benchAgora(options.agora as AgoraOptions, print)
+  if (area === 'agora-operations') return benchAgoraOperations(options.agora as AgoraOptions, print)
   if (area === 'agora-steps') return benchAgoraSteps(options.agora as AgoraOptions, print)
   if (area === 'agora-size') return benchAgoraSize(options.agora as AgoraOptions, print)
   if (area === 'engines') return benchEngines(options, print)

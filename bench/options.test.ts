@@ -47,6 +47,8 @@ describe('options of a benchmark', () => {
       hasFaults: true,
     })
     expect(() => parseOptions(['agora', '--seconds', '5', '--faults'])).toThrow(/--seconds is 5.*from 10/)
+    expect(parseOptions(['agora', '--embedded']).agora).toMatchObject({ layout: 'embedded' })
+    expect(() => parseOptions(['agora', '--embedded', '--single'])).toThrow(/--embedded or --single/)
     expect(() => parseOptions(['store', '--faults'])).toThrow(/--faults is of area agora/)
   })
 

@@ -57,6 +57,7 @@ export const areas = [
   'files-size',
   'start-up',
   'agora',
+  'agora-operations',
   'agora-size',
   'agora-steps',
 ] as const
@@ -116,7 +117,7 @@ interface QueueWork {
   readonly minutes: number | undefined
 }
 
-export type AgoraLayout = 'cluster' | 'single' | 'postgres'
+export type AgoraLayout = 'cluster' | 'single' | 'postgres' | 'embedded'
 
 export interface AgoraOptions {
   readonly agents: number
@@ -242,6 +243,7 @@ Areas
   start-up            time to import and be ready, memory and installed size, beside BullMQ and etcd3
   config-push         a configuration written: time until 1 and 1,000 readers have it (ours only)
   agora               Agora's agents on three nodes, two workers and two gateways: rate, latency, availability, CPU, memory
+  agora-operations    keys read, bytes written and CPU time for each kind of request, in one process (--agents, --data)
   agora-size          a hundredth, a tenth and all of the agents at one rate: time to fill and to start, memory, CPU
   agora-steps         from bare processes to Agora, one part at a time: the CPU time that each adds (20000 agents, 1000 a second)
 
@@ -253,6 +255,7 @@ Options of agora, agora-size and agora-steps
   --single           one node, one worker, one gateway and one load process
   --http             no links: every request is plain HTTP
   --data FOLDER      of agora: keep the cluster and the logs there, so that the next run need not fill it
+  --embedded         of agora: one server process on file:, which gets kill -9 at the end, before its writes are checked
   --postgres         of agora: one PostgreSQL in place of the nodes
   --floor            of agora: also measure nine bare processes at the same rate
   --profile          of agora: write each process's CPU profile and event-loop stalls to .cache/agora-profiles
@@ -318,6 +321,7 @@ const agoraFlags = {
   single: { type: 'boolean' },
   http: { type: 'boolean' },
   postgres: { type: 'boolean' },
+  embedded: { type: 'boolean' },
   floor: { type: 'boolean' },
   profile: { type: 'boolean' },
 } as const
@@ -325,6 +329,7 @@ const agoraFlags = {
 const agoraAreas: Partial<Record<Area, Record<'agents' | 'rate' | 'seconds', string> & { flags: string[] }>> =
   {
     agora: { agents: '1000000', rate: '10000', seconds: '60', flags: Object.keys(agoraFlags) },
+    'agora-operations': { agents: '1000000', rate: '10000', seconds: '60', flags: ['agents', 'data'] },
     'agora-size': {
       agents: '1000000',
       rate: '3000',
@@ -336,7 +341,7 @@ const agoraAreas: Partial<Record<Area, Record<'agents' | 'rate' | 'seconds', str
 
 type AgoraValues = Partial<
   Record<'agents' | 'rate' | 'data' | 'seconds' | 'minutes', string> &
-    Record<'faults' | 'single' | 'http' | 'profile' | 'postgres' | 'floor', boolean>
+    Record<'faults' | 'single' | 'http' | 'profile' | 'postgres' | 'embedded' | 'floor', boolean>
 >
 
 interface Defaults {
@@ -469,7 +474,11 @@ function agoraOf(area: Area, values: AgoraValues): Pick<BenchOptions, 'agora'> {
   if (seconds !== undefined && minutes !== undefined)
     throw new RangeError('give --seconds or --minutes, not both')
   if (faults && values.single === true) throw new RangeError('give --faults or --single, not both')
-  if (values.postgres && values.single) throw new RangeError('give --postgres or --single, not both')
+  const [layout = 'cluster', other] = (['embedded', 'postgres', 'single'] as const).filter(
+    (name) => values[name],
+  )
+  if (other !== undefined) throw new RangeError(`give --${layout} or --${other}, not both`)
+  if (values.embedded && values.floor) throw new RangeError('give --embedded or --floor, not both')
   const agora: AgoraOptions = {
     agents: wholeNumber('--agents', agents, 10_000_000, area === 'agora-size' ? 1_000 : 10),
     rate: wholeNumber('--rate', rate, 100_000, 10),
@@ -478,7 +487,7 @@ function agoraOf(area: Area, values: AgoraValues): Pick<BenchOptions, 'agora'> {
         ? wholeNumber('--seconds', seconds ?? defaults.seconds, 3_600, faults ? 10 : 1)
         : 60 * wholeNumber('--minutes', minutes, 1_440),
     hasFaults: faults,
-    layout: values.postgres ? 'postgres' : values.single ? 'single' : 'cluster',
+    layout,
     hasFloor: values.floor ?? false,
     isHttpOnly: values.http ?? false,
     hasProfiles: values.profile ?? false,

@@ -3,14 +3,15 @@ import path from 'node:path'
 import { agoraCluster, AgoraProcesses } from '../../src/cli/cluster/agora-processes.ts'
 import { type DemoServer, useServer } from '../../src/cli/cluster/demo-server.ts'
 import type { NodeStatus } from '../../src/cluster/node/node-status.ts'
+import { freePorts } from '../../src/server/free-ports.ts'
 import { LocalCluster, statusOf } from '../../src/server/local-cluster.ts'
-import type { ProcessStatus } from '../../src/server/supervisor.ts'
+import { type ProcessStatus, Supervisor } from '../../src/server/supervisor.ts'
 import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { eventually } from '../../test/engines/servers/server-process.ts'
 import { PostgresServer, postgresUnavailable } from '../../test/engines/servers/postgres-server.ts'
 import type { AgoraLayout } from '../options.ts'
-import type { Order } from './probe.ts'
+import type { Counts, Order } from './probe.ts'
 import { ProcessMeter, type Reading, sum } from './process-meter.ts'
 
 const patienceMs = 180_000
@@ -21,6 +22,7 @@ export const postgresName = 'postgres'
 export const layoutTexts: Readonly<Record<AgoraLayout, string>> = {
   cluster: 'Three nodes, two workers, two gateways and two load processes',
   single: 'One node, one worker, one gateway and one load process',
+  embedded: 'One server process on `file:` and one load process',
   postgres: 'PostgreSQL, two workers, two gateways and two load processes',
 }
 
@@ -66,7 +68,8 @@ export class Field {
     const postgres = layout === 'postgres' ? await PostgresServer.start() : undefined
     let cluster: DemoServer | undefined
     try {
-      cluster =
+      if (layout === 'embedded') cluster = embeddedIn(world, dataFolder)
+      cluster ??=
         postgres === undefined
           ? await LocalCluster.start({
               world,
@@ -83,16 +86,32 @@ export class Field {
     }
   }
 
-  /** The number of workers, of gateways and of load processes. */
-  get width(): number {
-    return this.cluster.places.length === 1 ? 1 : 2
+  /** The worker has the store in its own process, and there is no gateway. */
+  get isEmbedded(): boolean {
+    return this.cluster.url.startsWith('file:')
   }
 
-  /** Resolves when each gateway has served the agent's profile. */
+  /** The number of workers, of gateways and of load processes. */
+  get width(): number {
+    return this.isEmbedded || this.cluster.places.length === 1 ? 1 : 2
+  }
+
+  /** Starts the workers and gateways, and waits for their first answers. */
   async serve(handle: string): Promise<void> {
     // The load gives up after 10 s, so a longer wait would start work that nobody awaits.
     const args = ['--link-wait', '3']
-    await Promise.all([this.agora.startWorkers(this.width, args), this.agora.startGateways(this.width)])
+    if (this.isEmbedded) {
+      const address = `127.0.0.1:${(await freePorts(1))[0]}`
+      // A larger young generation makes full garbage collections rarer.
+      await this.agora.startWorkers(1, [...args, '--listen', address], ['--max-semi-space-size=64'])
+      this.agora.gatewayUrls.push(`http://${address}`)
+    } else
+      await Promise.all([this.agora.startWorkers(this.width, args), this.agora.startGateways(this.width)])
+    await this.answers(handle)
+  }
+
+  /** Resolves when the agent's actor has answered at each public address. */
+  async answers(handle: string): Promise<void> {
     for (const url of this.agora.gatewayUrls) {
       await eventually(`${url} answers`, patienceMs, async () => {
         const reply = await fetch(`${url}/agents/${handle}`, { signal: AbortSignal.timeout(10_000) })
@@ -132,6 +151,12 @@ export class Field {
     return sum((await this.order('weigh', this.running(kind))).map(Number))
   }
 
+  /** Of the embedded server. Only differences between two readings mean anything. */
+  async counts(): Promise<Counts> {
+    const [answer] = await this.order('count', this.running('worker'))
+    return JSON.parse(answer as string) as Counts
+  }
+
   async awakeAgents(): Promise<number> {
     const { workers } = this.agora
     const counts = [...workers.keys()].map((name) =>
@@ -159,5 +184,18 @@ export class Field {
       return answer
     })
     return Promise.all(answers)
+  }
+}
+
+function embeddedIn(world: ReturnType<typeof createNodeWorld>, dataFolder: string): DemoServer {
+  const supervisor = new Supervisor(world, path.join(dataFolder, 'logs'))
+  return {
+    url: `file:${path.resolve(dataFolder, 'embedded')}`,
+    supervisor,
+    places: [],
+    controlAddress: '',
+    consoleUrl: '',
+    ready: async () => {},
+    stop: () => supervisor.stop(),
   }
 }

@@ -15,7 +15,7 @@ export function totalsByKind(usage: Reading, figure: (process: Usage) => number)
 }
 
 /** Shares are in percent. */
-export function figuresOf({ counted, usage, summaries }: Measured) {
+export function figuresOf({ counted, usage, summaries, recoverySeconds }: Measured) {
   const { answered, due, failed, slow, seconds } = counted
   const cpuSeconds = totalsByKind(usage, (each) => each.cpuSeconds)
   const allSeconds = sum(Object.values(cpuSeconds))
@@ -30,6 +30,9 @@ export function figuresOf({ counted, usage, summaries }: Measured) {
     rate: answered / seconds,
     writeShare: (100 * counted.writes) / answered,
     latency: counted.latency,
+    pushDelay: counted.pushDelay,
+    onlinePushDelay: counted.onlinePushDelay,
+    recoverySeconds,
     errorShare: (100 * failed) / due,
     answeredWithinSecond: 100 * (1 - (failed + slow) / due),
     goodSeconds: 100 * (1 - counted.badSeconds / seconds),
@@ -39,6 +42,7 @@ export function figuresOf({ counted, usage, summaries }: Measured) {
     coresUsed: allSeconds / seconds,
     anonymousMebibytes: totalsByKind(usage, (each) => each.anonymousBytes / 2 ** 20),
     residentMebibytes: totalsByKind(usage, (each) => each.residentBytes / 2 ** 20),
+    peakMebibytes: totalsByKind(usage, (each) => each.peakResidentBytes / 2 ** 20),
     /** These are of the ramp too. */
     whole: {
       operations: merged(({ operations }) =>
@@ -70,5 +74,10 @@ export function goalsOf(figures: RunFigures, rate: number): Record<string, boole
     '99.9 % of the seconds good': figures.goodSeconds >= 99.9,
     'no sampled push missed': figures.whole.pushSample['missed'] === 0,
     'all sampled writes checked, and none lost or doubled': figures.whole.isAuditClean,
+    'pushes at a p99 under 3 s': figures.pushDelay.p99 < 3_000,
+    ...(figures.recoverySeconds !== undefined && {
+      'at most 2 GiB resident': figures.peakMebibytes.worker <= 2_048,
+      'answers within 10 s of SIGKILL': figures.recoverySeconds <= 10,
+    }),
   }
 }

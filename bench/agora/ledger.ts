@@ -28,6 +28,7 @@ export interface Span {
   readonly troubledSeconds: number
   readonly latency: Percentiles
   readonly pushDelay: Percentiles
+  readonly onlinePushDelay: Percentiles
   readonly lagMsMax: number
   /** At the end. */
   readonly online: number
@@ -80,6 +81,7 @@ export class Ledger {
       troubledSeconds: seconds.filter(({ slow, failed }) => slow + failed > 0).length,
       latency: percentilesOf(lines, 'histogram'),
       pushDelay: percentilesOf(lines, 'pushDelay'),
+      onlinePushDelay: percentilesOf(lines, 'onlinePushDelay'),
       lagMsMax: lines.reduce((max, line) => Math.max(max, line.lagMsMax), 0),
       online: total('online', this.at(toMs)),
       sockets: total('sockets', this.at(toMs)),
@@ -87,8 +89,11 @@ export class Ledger {
   }
 }
 
-function percentilesOf(lines: readonly LoadLine[], name: 'histogram' | 'pushDelay'): Percentiles {
+function percentilesOf(
+  lines: readonly LoadLine[],
+  name: 'histogram' | 'pushDelay' | 'onlinePushDelay',
+): Percentiles {
   const all = new LatencyHistogram()
-  for (const line of lines) all.merge(LatencyHistogram.fromJSON(line[name]))
+  for (const line of lines) all.merge(LatencyHistogram.fromJSON(line[name] ?? line.pushDelay))
   return { p50: all.percentile(50), p99: all.percentile(99), p999: all.percentile(99.9), max: all.max }
 }

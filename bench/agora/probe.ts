@@ -6,14 +6,25 @@ import path from 'node:path'
 import { isMainThread } from 'node:worker_threads'
 import { heapMebibytesInUse } from '../scale/heap-in-use.ts'
 import { recordStalls } from './stalls.ts'
+import { countStoreRequests, type StoreCounts } from './store-counts.ts'
 
-export type Order = 'weigh' | 'prepare-profile' | 'start-profile' | 'stop-profile'
+export interface Counts extends StoreCounts {
+  readonly cpuUs: number
+}
+
+export type Order = 'count' | 'weigh' | 'prepare-profile' | 'start-profile' | 'stop-profile'
 
 const folder = process.env['AGORA_PROBES']
+// Before the store opens, because tracing binds its methods.
+const storeCounts = process.env['AGORA_COUNTS'] && isMainThread ? await countStoreRequests() : undefined
 let session: Session | undefined
 let stopRecording: ReturnType<typeof recordStalls> | undefined
 
 async function answerTo(order: Order): Promise<unknown> {
+  if (order === 'count') {
+    const { user, system } = process.cpuUsage()
+    return { ...storeCounts, cpuUs: user + system }
+  }
   if (order === 'weigh') {
     // The second collection waits until the first has freed its buffers.
     heapMebibytesInUse()

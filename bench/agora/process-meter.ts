@@ -18,6 +18,7 @@ export interface Usage extends Counters {
   readonly anonymousBytes: number
   /** With mapped files, which the system can take back. */
   readonly residentBytes: number
+  readonly peakResidentBytes: number
 }
 
 export type Reading = ReadonlyMap<string, Usage>
@@ -54,6 +55,7 @@ export class ProcessMeter {
         kind,
         anonymousBytes: 1_024 * total('status', 'RssAnon'),
         residentBytes: 1_024 * total('status', 'VmRSS'),
+        peakResidentBytes: 1_024 * total('status', 'VmHWM'),
         ...counters((each) => sum([...starts.values()].map((start) => start[each]))),
       })
     }

@@ -1,3 +1,4 @@
+import { type LoadSummary, operations } from '../../apps/agora/src/load/load-report.ts'
 import { formatNumber, formatTable } from '../report.ts'
 import { kinds, type RunFigures } from './figures.ts'
 import type { Percentiles, Span } from './ledger.ts'
@@ -29,7 +30,9 @@ export function resultText(measured: Measured, figures: RunFigures): string {
   const byProcess = [...usage].map(([name, each]) => [
     name,
     whole((100 * each.cpuSeconds) / counted.seconds),
-    ...[each.anonymousBytes, each.residentBytes].map((bytes) => whole(bytes / 2 ** 20)),
+    ...[each.anonymousBytes, each.residentBytes, each.peakResidentBytes].map((bytes) =>
+      whole(bytes / 2 ** 20),
+    ),
     ...[each.wakeUps, each.writeCalls, each.writtenBytes / 1_024].map((count) =>
       whole(count / counted.seconds),
     ),
@@ -56,17 +59,18 @@ export function resultText(measured: Measured, figures: RunFigures): string {
     `errors: ${whole(counted.failed)} (${figures.errorShare.toFixed(4)} %); retries: ${whole(counted.retries)}`,
     `availability: ${figures.answeredWithinSecond.toFixed(3)} % answered within 1 s; in ${figures.goodSeconds.toFixed(3)} % of the seconds at least 99 % succeeded`,
     `pushes: ${whole(counted.pushed / counted.seconds)} a second; delay ${percentiles(counted.pushDelay)}`,
+    `  without the time that recipients stayed offline: ${percentiles(counted.onlinePushDelay)}`,
     `CPU µs for each interaction: ${whole(sum(Object.values(cpu)))} (${kinds.map((kind) => `${kind}s ${formatNumber(cpu[kind])}`).join(', ')})`,
     `interactions for each CPU second: ${whole(figures.perCpuSecond)}, or ${whole(figures.perCpuSecondWithoutLoad)} without the load's own; ${figures.coresUsed.toFixed(2)} cores used`,
     ...(faults.length === 0 ? [] : ['', formatTable(faultHead, byFault)]),
     '',
     formatTable(
-      ['process', 'CPU %', 'anonymous MiB', 'resident MiB', 'wake-ups/s', 'writes/s', 'KiB/s'],
+      ['process', 'CPU %', 'anonymous MiB', 'resident MiB', 'peak MiB', 'wake-ups/s', 'writes/s', 'KiB/s'],
       byProcess,
     ),
     '',
     'With the ramp:',
-    ...listed('answered', all.operations),
+    latencyTable(measured.summaries),
     ...listed('by transport', all.transports),
     ...listed('errors', all.errors),
     ...listed('retries', all.retries),
@@ -76,6 +80,17 @@ export function resultText(measured: Measured, figures: RunFigures): string {
     ...all.findings.map((finding) => `  ${finding}`),
     '',
   ].join('\n')
+}
+
+/** With several load processes, each time is that of the slowest. */
+function latencyTable(summaries: readonly LoadSummary[]): string {
+  const rows = operations.flatMap((name) => {
+    const all = summaries.map((each) => each.operations[name])
+    const count = sum(all.map((each) => each.count))
+    const times = (['p50', 'p99', 'max'] as const).map((at) => Math.max(...all.map((each) => each[at])))
+    return count === 0 ? [] : [[name, whole(count), ...times.map((ms) => formatNumber(ms))]]
+  })
+  return formatTable(['operation', 'answered', 'p50 ms', 'p99 ms', 'max ms'], rows)
 }
 
 export function stallsLine(name: string, stalls: ReturnType<typeof explain>): string {

@@ -4,6 +4,7 @@ import path from 'node:path'
 import { setTimeout as wait } from 'node:timers/promises'
 import type { LoadLine } from '../../apps/agora/src/load/load-line.ts'
 import type { LoadSummary } from '../../apps/agora/src/load/load-report.ts'
+import { Population } from '../../apps/agora/src/load/population.ts'
 import { type Field, postgresName } from './field.ts'
 import { Ledger, type Span } from './ledger.ts'
 import { type Reading, since } from './process-meter.ts'
@@ -38,6 +39,8 @@ export interface Measured {
   readonly awake: number
   /** What the workers hold more than before the load, for each agent that is awake. */
   readonly awakeBytes: number
+  /** Of the embedded server: from its SIGKILL after the counted seconds to its first answer. */
+  readonly recoverySeconds: number | undefined
   /** Of each load process, ramp included. */
   readonly summaries: readonly LoadSummary[]
 }
@@ -66,7 +69,7 @@ export class Run {
     this.#field = field
     this.#options = options
     this.#print = print
-    this.#downSeconds = Math.max(1, Math.min(10, Math.round(options.seconds / 10)))
+    this.#downSeconds = field.isEmbedded ? 1 : Math.max(1, Math.min(10, Math.round(options.seconds / 10)))
   }
 
   async measure(): Promise<Measured> {
@@ -85,7 +88,7 @@ export class Run {
     await this.#saveProfiles()
     const awake = await field.awakeAgents()
     const awakeBytes = ((await field.weigh('worker')) - idleBytes) / awake
-    await this.#stopLoads()
+    const recoverySeconds = await this.#end()
     const faults = this.#kills.map(({ name, atMs, downSeconds }, i) => ({
       name,
       atSecond: (atMs - fromMs) / 1_000,
@@ -93,7 +96,7 @@ export class Run {
       cost: this.#ledger.span(atMs, Math.min(atMs + 60_000, this.#kills[i + 1]?.atMs ?? toMs)),
     }))
     const [ramp, counted] = [this.#ledger.span(begunMs, fromMs), this.#ledger.span(fromMs, toMs)]
-    return { ramp, counted, faults, usage, awake, awakeBytes, summaries: this.#summaries }
+    return { ramp, counted, faults, usage, awake, awakeBytes, recoverySeconds, summaries: this.#summaries }
   }
 
   #startLoads(): void {
@@ -155,7 +158,8 @@ export class Run {
 
   /** The node that leads, or the busiest of its kind. */
   async #kill(kind: keyof typeof faultTimes, first: Reading): Promise<void> {
-    const { postgres } = this.#field
+    const { postgres, isEmbedded } = this.#field
+    if (isEmbedded && kind !== 'worker') return
     if (kind === 'node' && postgres !== undefined) {
       this.#field.read()
       this.#kills.push({ name: postgresName, atMs: this.#nowMs, downSeconds: 0 })
@@ -217,6 +221,24 @@ export class Run {
       this.#print(stallsLine(name, explained))
     }
     this.#print(`CPU profiles and stalls are in ${profileFolder}`)
+  }
+
+  /** The embedded server is killed under load just as the load stops, so that the audit has the last acknowledged writes. */
+  async #end(): Promise<number | undefined> {
+    if (!this.#field.isEmbedded) return await this.#stopLoads().then(() => undefined)
+    // Weighing has paused the server.
+    await wait(2_000)
+    const [seconds] = await Promise.all([this.#crash('worker-1'), this.#stopLoads()])
+    return seconds
+  }
+
+  async #crash(name: string): Promise<number> {
+    const killedMs = performance.now()
+    this.#field.cluster.supervisor.kill(name)
+    this.#print(`SIGKILL to ${name}`)
+    await this.#revive(name)
+    await this.#field.answers(new Population({ agents: this.#options.agents, seed: 1 }).handleOf(0))
+    return (performance.now() - killedMs) / 1_000
   }
 
   /** Each waits for its last replies, and checks its sample of writes. */

@@ -2,9 +2,11 @@ import { cpus } from 'node:os'
 import path from 'node:path'
 import { Population } from '../../apps/agora/src/load/population.ts'
 import { temporaryFolder } from '../../test/engines/servers/server-process.ts'
+import { Accounting } from '../agora/accounting.ts'
 import { Field, layoutTexts } from '../agora/field.ts'
 import { measureStep, steps } from '../agora/floor/steps.ts'
 import { type ByKind, figuresOf, goalsOf, kinds } from '../agora/figures.ts'
+import type { Counts } from '../agora/probe.ts'
 import { sum } from '../agora/process-meter.ts'
 import { Run } from '../agora/run.ts'
 import { resultText, whole } from '../agora/run-text.ts'
@@ -40,7 +42,9 @@ export async function benchAgora(options: AgoraOptions, print: Print): Promise<A
   print(resultText(measured, figures))
   print(`the machine's host stole ${formatNumber(100 * stolen())} % of the processor time`)
   const floor = options.hasFloor ? await besideFloor(options, figures.cpuMicroseconds, print) : undefined
-  if (options.layout !== 'postgres')
+  if (measured.recoverySeconds !== undefined)
+    print(`from SIGKILL to the first answer: ${measured.recoverySeconds.toFixed(1)} s`)
+  if (!Number.isNaN(store.keys))
     print(
       `store: ${whole(store.keys)} keys, ${whole(store.bytes / mebibyte)} MiB; before the load ${whole(filled.keys)} keys, ${whole(filled.bytes / mebibyte)} MiB`,
     )
@@ -80,6 +84,35 @@ async function besideFloor(options: AgoraOptions, ours: ByKind, print: Print): P
     `the floor: ${whole(totalOf(floor))} µs (${parts}); Agora takes ${(totalOf(ours) / totalOf(floor)).toFixed(2)} times as much`,
   )
   return floor
+}
+
+/** What each kind of request costs the embedded server. */
+export async function benchAgoraOperations(options: AgoraOptions, print: Print): Promise<AreaResult> {
+  const costs: Record<string, Counts> = {}
+  await inFolder(options.dataFolder, (folder) =>
+    Field.with(folder, 'embedded', async (field) => {
+      await fill(field, options.agents, print)
+      process.env['AGORA_COUNTS'] = '1'
+      await field.serve(lastOf(options.agents))
+      for await (const [kind, cost] of new Accounting(field, options.agents).measure()) {
+        costs[kind] = cost
+        print(`${kind}: ${whole(cost.cpuUs)} µs`)
+      }
+    }),
+  )
+  const rows = Object.entries(costs).map(([kind, cost]) => [
+    kind,
+    cost.keysRead.toFixed(1),
+    cost.keysWritten.toFixed(1),
+    whole(cost.bytesWritten),
+    whole(cost.cpuUs),
+  ])
+  print(`\n${formatTable(['operation', 'keys read', 'keys written', 'bytes written', 'CPU µs'], rows)}\n`)
+  return ownResult('agora-operations', {
+    headline: (costs['clap'] as Counts).cpuUs,
+    unit: 'CPU µs for each clap',
+    setup: { ours: oursOf({ ...options, layout: 'embedded' }), agents: options.agents, costs },
+  })
 }
 
 /** What each of our parts adds to the floor. The last step is the whole of Agora. */
@@ -175,14 +208,14 @@ async function fill(field: Field, agents: number, print: Print) {
   const seconds = (performance.now() - begunMs) / 1_000
   print(`${whole(agents)} agents are in the store; ${whole(written)} were written in ${seconds.toFixed(1)} s`)
   const sleepingBytes =
-    written === agents && field.postgres === undefined
+    written === agents && field.cluster.places.length > 0
       ? ((await field.weigh('node')) - emptyBytes) / field.cluster.places.length / agents
       : undefined
   return { written, seconds, sleepingBytes, ...(await storeOf(field)) }
 }
 
 async function storeOf(field: Field): Promise<{ readonly keys: number; readonly bytes: number }> {
-  if (field.postgres !== undefined) return { keys: Number.NaN, bytes: Number.NaN }
+  if (field.cluster.places.length === 0) return { keys: Number.NaN, bytes: Number.NaN }
   const { keys, operations } = await field.leader()
   return { keys, bytes: operations?.store.bytes ?? Number.NaN }
 }

@@ -1,5 +1,5 @@
 import { actorsHeadline } from './actors/actors-headline.ts'
-import { agoraHeadline } from './agora/agora-headline.ts'
+import { agoraHeadline, embeddedAgoraHeadline } from './agora/agora-headline.ts'
 import { cacheHeadline } from './cache/cache-headline.ts'
 import { sharedCacheHeadline } from './cache/shared-cache-headline.ts'
 import { gatewayHeadline } from './gateway/gateway-headline.ts'
@@ -31,6 +31,7 @@ export const headlines = {
   ring: ringHeadline,
   resilience: resilienceHeadline,
   tracing: tracingHeadline,
+  'agora-embedded': embeddedAgoraHeadline,
   agora: agoraHeadline,
 } as const satisfies Readonly<Record<string, Headline>>
 

@@ -2,6 +2,7 @@
 import { fileURLToPath } from 'node:url'
 import { afterAll, expect, test } from 'vitest'
 import type { RunFigures } from '../../bench/agora/figures.ts'
+import type { Counts } from '../../bench/agora/probe.ts'
 import type { Fault } from '../../bench/agora/run.ts'
 import { agoraScript, Child, killAllChildren } from './support/child.ts'
 import { eventually } from './support/eventually.ts'
@@ -72,15 +73,40 @@ function reconnectsOf(line: string): number {
   return Number(/reconnects (\d+)/.exec(line)?.[1] ?? 0)
 }
 
-test('no acknowledged write is lost or doubled while the leader, a worker and a gateway are killed', async () => {
+async function runBench<Setup>(args: string): Promise<{ setup: Setup; output: string }> {
   const bench = Child.script(benchScript, [
-    ...['agora', '--agents', '2000', '--rate', '300', '--seconds', '60', '--faults', '--json'],
-    ...['--data', scratchFolder('agora-faults')],
+    ...args.split(' '),
+    '--json',
+    '--data',
+    scratchFolder('agora-bench'),
   ])
   const { code } = await bench.ended
   const output = `${bench.lines.join('\n')}\n${bench.errors}`
   expect(code, output).toBe(0)
-  const { setup } = bench.events.at(-1) as { setup: { faults: Fault[]; figures: RunFigures } }
+  return { setup: (bench.events.at(-1) as { setup: Setup }).setup, output }
+}
+
+test('one process on file: runs every service, and loses no acknowledged write to SIGKILL', async () => {
+  const { setup, output } = await runBench<{ figures: RunFigures }>(
+    'agora --embedded --agents 2000 --rate 300 --seconds 10',
+  )
+  const { whole, errorShare, recoverySeconds } = setup.figures
+  expect(errorShare, output).toBe(0)
+  expect(recoverySeconds).toBeDefined()
+  expect(whole.audit, output).toMatchObject({ lost: 0, doubled: 0, unanswered: 0 })
+  for (const checked of ['posts', 'follows', 'claps']) expect(whole.audit[checked], output).toBeGreaterThan(0)
+})
+
+test('a sign-in reads one key, and a clap writes at most one', async () => {
+  const { setup } = await runBench<{ costs: Record<string, Counts> }>('agora-operations --agents 40000')
+  expect(setup.costs['sign-in']?.keysRead).toBeCloseTo(1, 0)
+  expect(setup.costs['clap']?.keysWritten).toBeCloseTo(0.8, 0)
+})
+
+test('no acknowledged write is lost or doubled while the leader, a worker and a gateway are killed', async () => {
+  const { setup, output } = await runBench<{ faults: Fault[]; figures: RunFigures }>(
+    'agora --agents 2000 --rate 300 --seconds 60 --faults',
+  )
   const { faults, figures } = setup
   expect(faults.map(({ name }) => name.split('-')[0])).toEqual(['node', 'worker', 'gateway'])
   const { audit } = figures.whole

@@ -6,6 +6,8 @@ const figures = {
   rate: 10_000,
   writeShare: 33,
   latency: { p50: 5, p99: 99, p999: 800, max: 2_000 },
+  pushDelay: { p99: 400 },
+  onlinePushDelay: { p99: 400 },
   errorShare: 0.002,
   answeredWithinSecond: 99.9,
   goodSeconds: 100,
@@ -25,6 +27,13 @@ function compared(args: string, changes = {}) {
 test('the summary gives the size and length of the run, and says whether it had faults', () => {
   expect(compared('--minutes 30 --faults').summary).toMatch(/^1,000,000 agents for 30 min, while a node/)
   expect(compared('--agents 500 --seconds 5').summary).toBe('500 agents for 5 s, without faults')
+})
+
+test('one process has goals for its recovery and its memory', () => {
+  const after = (recoverySeconds: number, worker: number) =>
+    compared('--embedded', { recoverySeconds, peakMebibytes: { worker } }).missed
+  expect(after(10, 2_048)).toEqual([])
+  expect(after(10.1, 2_049)).toEqual(['10.1 s', '2,049 MiB'])
 })
 
 test('a lower rate does not lower the goal, and each goal can be missed', () => {

@@ -50,6 +50,14 @@ export const agoraHeadline: Headline = {
   },
 }
 
+export const embeddedAgoraHeadline: Headline = {
+  ...agoraHeadline,
+  title: { en: 'Agora in one process', zh: '单进程 Agora' },
+  argsInAll: ['--minutes', '3'],
+  options: 'those of `npm run bench -- agora --embedded`, such as --minutes 10 --data FOLDER',
+  prepare: (args) => agoraHeadline.prepare(['--embedded', ...args]),
+}
+
 /** The goals are those of the whole product, whatever rate was asked for. */
 export function agoraComparison(options: AgoraOptions, { figures, faults, floor }: AgoraResult): Comparison {
   const { agents, rate, seconds, hasFaults, isHttpOnly } = options
@@ -58,14 +66,24 @@ export function agoraComparison(options: AgoraOptions, { figures, faults, floor 
     ({ name, atSecond, downSeconds }) =>
       `After ${count(atSecond)} s, ${name} gets SIGKILL and restarts ${downSeconds} s later.`,
   )
+  const isEmbedded = options.layout === 'embedded'
+  const faulty = isEmbedded ? 'with one crash' : 'while a node, a worker and a gateway die'
   return {
-    summary: `${count(agents)} agents for ${length}, ${hasFaults ? 'while a node, a worker and a gateway die' : 'without faults'}`,
+    summary: `${count(agents)} agents${isEmbedded ? ' in one process' : ''} for ${length}, ${hasFaults ? faulty : 'without faults'}`,
     rivals: [],
-    rows: [...goalRows(figures), ...floorRows(figures, floor), ...detailRows(figures, faults)],
+    rows: [
+      ...goalRows(figures),
+      ...floorRows(figures, floor),
+      ...embeddedRows(figures),
+      ...detailRows(figures, faults),
+    ],
     method: [
       `${layoutTexts[options.layout]} share the machine. The load offers at least ${count(rate)} interactions per second, at random times, ${isHttpOnly ? 'all as plain HTTP' : 'mostly over multiplexed connections'}. After ramp-up, ${length} are measured.`,
-      'An interaction is a request that is answered through a gateway. Latency runs from the time a request was due, and includes retries and reconnects. A second is good if at least 99 % of its requests succeed.',
+      'An interaction is a request that is answered over a socket. Latency runs from the time a request was due, and includes retries and reconnects. A second is good if at least 99 % of its requests succeed.',
       ...(kills.length === 0 ? [] : [kills.join(' ')]),
+      ...(isEmbedded
+        ? ['The server then gets SIGKILL under load, and the sampled writes are checked after its restart.']
+        : []),
       'For more than one machine, see the [capacity model](operations/scaling.md#capacity-model).',
     ],
   }
@@ -107,6 +125,20 @@ function floorRows({ cpuMicroseconds }: RunFigures, floor: ByKind | undefined): 
   return [row('CPU time beside nine bare processes', times(ratio), atMost(ratio, 2.5, times))]
 }
 
+function embeddedRows({ recoverySeconds, peakMebibytes }: RunFigures): Row[] {
+  if (recoverySeconds === undefined) return []
+  const seconds = (value: number): string => `${value.toFixed(1)} s`
+  const mebibytes = (value: number): string => `${count(value)} MiB`
+  return [
+    row('first answer after SIGKILL', seconds(recoverySeconds), atMost(recoverySeconds, 10, seconds)),
+    row(
+      "the server's peak resident memory",
+      mebibytes(peakMebibytes.worker),
+      atMost(peakMebibytes.worker, 2_048, mebibytes),
+    ),
+  ]
+}
+
 function detailRows(figures: RunFigures, faults: readonly Fault[]): Row[] {
   const { latency, cpuMicroseconds, anonymousMebibytes } = figures
   const total = (what: string, value: number, max: number, show: (value: number) => string): Row =>
@@ -118,11 +150,15 @@ function detailRows(figures: RunFigures, faults: readonly Fault[]): Row[] {
     parts: Readonly<Record<string, number>>,
   ): Row[] => [
     total(what, sum(Object.values(parts)), max, (value) => `${count(value)} ${unit}`),
-    ...Object.entries(parts).map(([kind, part]) => row(`  ${kind} processes`, `${count(part)} ${unit}`)),
+    ...Object.entries(parts)
+      .filter(([, part]) => part > 0)
+      .map(([kind, part]) => row(`  ${kind} processes`, `${count(part)} ${unit}`)),
   ]
   return [
     row('latency, median', ms(latency.p50)),
     row('latency, p99.9', ms(latency.p999)),
+    row('push delay, p99', ms(figures.pushDelay.p99), below(figures.pushDelay.p99, 3_000, ms)),
+    row('  without the time that recipients stayed offline', ms(figures.onlinePushDelay.p99)),
     row('interactions per CPU second', count(figures.perCpuSecond)),
     ...byKind('CPU time per interaction', 'µs', 300, cpuMicroseconds),
     ...byKind('anonymous memory', 'MiB', 3_072, anonymousMebibytes),

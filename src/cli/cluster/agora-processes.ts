@@ -46,7 +46,11 @@ export class AgoraProcesses {
     return written
   }
 
-  async startWorkers(count: number, args: readonly string[] = []): Promise<void> {
+  async startWorkers(
+    count: number,
+    args: readonly string[] = [],
+    runtimeFlags: readonly string[] = [],
+  ): Promise<void> {
     const { url } = this.#cluster
     const profiles = this.#cluster.places.length > 0 ? ['--profiles', `${url}?shards=agora.profiles`] : []
     const started = Array.from({ length: count }, (_, i) => `worker-${i + 1}`).map((name) =>
@@ -55,6 +59,7 @@ export class AgoraProcesses {
         kind: 'worker',
         script: agoraScript('worker'),
         args: ['--store', url, ...profiles, '--id', name, ...args],
+        runtimeFlags,
         onLine: (line) => {
           if (line.startsWith('{"event":"ready"'))
             this.workers.set(name, (JSON.parse(line) as { address: string }).address)

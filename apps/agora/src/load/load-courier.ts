@@ -92,6 +92,7 @@ export class Courier {
     if (agent.parked !== undefined || this.isAttached(agent)) return
     agent.parked = []
     const since = (agent.missedSinceMs ??= agent.attachedTo && missedSince(agent.attachedTo.heardAtMs))
+    if (since !== undefined) this.#report.returning(agent.handle)
     const settle: Settle = (request, result, failure) => {
       const parked = agent.parked ?? []
       agent.parked = undefined

@@ -22,6 +22,8 @@ export interface LoadLine {
   readonly histogram: HistogramJson
   /** From a post's time to its arrival. */
   readonly pushDelay: HistogramJson
+  /** The same, without the time before a disconnected recipient asked to reconnect. */
+  readonly onlinePushDelay?: HistogramJson
   /** How late the load itself was in sending. It is part of the latency. */
   readonly lagMsMax: number
   /** Interactions that failed or took over 1 s, by the `atMs` of the second in which they were due. */

@@ -9,6 +9,8 @@ export type OperationName = (typeof operations)[number]
 
 const slowMs = 1_000
 const kindsMax = 50
+/** Missed posts that arrive later than this after a reconnect count from their own time. */
+const returnKeptMs = 60_000
 
 export interface LatencySummary {
   readonly count: number
@@ -73,6 +75,7 @@ class Second {
   lagMsMax = 0
   readonly latency = new LatencyHistogram()
   readonly pushDelay = new LatencyHistogram()
+  readonly onlinePushDelay = new LatencyHistogram()
   readonly trouble = new Map<number, [atMs: number, slow: number, failed: number]>()
 }
 
@@ -109,6 +112,8 @@ export class LoadReport {
   readonly #signInErrors = new Tally()
   readonly #nodes = new Tally()
   readonly #transports = { link: 0, http: 0 }
+  /** When each agent that lost its connection first asked for a new one, oldest first. */
+  readonly #returnedMs = new Map<string, number>()
   #second = new Second()
   #writes = 0
   #sessionRequests = 0
@@ -156,10 +161,22 @@ export class LoadReport {
     this.#signInErrors.add(code)
   }
 
-  gotPush(agents: number, delayMs: number): void {
-    this.pushed += agents
-    this.#second.pushed += agents
-    this.#second.pushDelay.add(delayMs)
+  /** An agent that has lost its connection asks for the posts that it missed. */
+  returning(handle: string): void {
+    if (!this.#returnedMs.has(handle)) this.#returnedMs.set(handle, Date.now())
+  }
+
+  gotPush(to: readonly string[], postedMs: number): void {
+    const nowMs = Date.now()
+    let onlineMs = nowMs
+    for (const handle of to) {
+      onlineMs = Math.min(onlineMs, this.#returnedMs.get(handle) ?? postedMs)
+      if (onlineMs <= postedMs) break
+    }
+    this.pushed += to.length
+    this.#second.pushed += to.length
+    this.#second.pushDelay.add(nowMs - postedMs)
+    this.#second.onlinePushDelay.add(nowMs - Math.max(onlineMs, postedMs))
   }
 
   /** A request of an agent whose socket is on `session` was answered by `node`. */
@@ -173,17 +190,22 @@ export class LoadReport {
 
   /** Ends the second, and starts the next. */
   line(facts: Pick<LoadLine, 'atMs' | 'process' | 'online' | 'isJoining'>): LoadLine {
-    const { latency, pushDelay, trouble, lagMsMax, ...counts } = this.#second
+    const { latency, pushDelay, onlinePushDelay, trouble, lagMsMax, ...counts } = this.#second
     this.#second = new Second()
     this.#latency.merge(latency)
     this.#pushDelay.merge(pushDelay)
     this.#writes += counts.writes
+    for (const [handle, atMs] of this.#returnedMs) {
+      if (facts.atMs - atMs < returnKeptMs) break
+      this.#returnedMs.delete(handle)
+    }
     return {
       ...facts,
       ...counts,
       sockets: this.sockets,
       histogram: latency.toJSON(),
       pushDelay: pushDelay.toJSON(),
+      onlinePushDelay: onlinePushDelay.toJSON(),
       lagMsMax: Math.round(lagMsMax),
       trouble: [...trouble.values()],
     }

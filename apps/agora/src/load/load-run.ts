@@ -31,7 +31,15 @@ export interface LoadRunOptions {
 const tickMs = 10
 /** While nothing is due or in flight. */
 const quietTickMs = 200
-const writes: ReadonlySet<string> = new Set(['clap', 'post', 'upload', 'follow', 'unfollow', 'tip', 'report'])
+export const writes: ReadonlySet<string> = new Set([
+  'clap',
+  'post',
+  'upload',
+  'follow',
+  'unfollow',
+  'tip',
+  'report',
+])
 
 /** An open loop: interactions become due at random times at a steady mean rate, whether or not the earlier ones were answered. */
 export class LoadRun {
@@ -59,7 +67,7 @@ export class LoadRun {
     const { report } = this
     const random = new SeededRandom(population.seed * 1_000_003 + shape.part * 7_919)
     const onPush = (post: Post, to: readonly string[]): void => {
-      report.gotPush(to.length, Date.now() - post.atMs)
+      report.gotPush(to, post.atMs)
       this.#pushes.pushed(post, to)
     }
     const links = shape.seats.link > 0 ? options.links : 0

@@ -46,6 +46,7 @@ export class OwnSocket {
     const { urls, report, onFirst } = this.#options
     const url = urls[this.#gateway++ % urls.length] as string
     const { missedSinceMs } = this.#agent
+    if (missedSinceMs !== undefined) report.returning(this.#agent.handle)
     const begunMs = performance.now()
     const socket = new WebSocket(`${url.replace(/^http/, 'ws')}/connect`, {
       headers: { ...headersOf(this.#agent), ...(missedSinceMs && { 'x-pushes-since': `${missedSinceMs}` }) },
