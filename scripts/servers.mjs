@@ -60,7 +60,7 @@ export const programs = [
   { command: 'chromium', debianPackage: 'chromium', for: 'the console in a browser' },
 ]
 
-/** Only the long tests want these. All but Go and Wine run unchanged on the etcd, ZooKeeper and S3 endpoints. */
+/** Only the long tests want these. All but Go, Wine and PostgreSQL run unchanged on the etcd, ZooKeeper and S3 endpoints. */
 export const longPrograms = [
   { command: 'patroni', debianPackage: 'patroni', for: 'failing PostgreSQL over' },
   ...['etcd', 'kazoo'].map((name) => ({
@@ -70,6 +70,12 @@ export const longPrograms = [
     for: 'Patroni',
   })),
   { command: 'kube-apiserver', condaPackage: 'kubernetes-server', for: 'Kubernetes on the etcd API' },
+  {
+    command: 'pg_upgrade',
+    condaPackage: 'postgresql',
+    file: inTree('.cache', 'postgresql', 'bin', 'pg_upgrade'),
+    for: 'a major upgrade of PostgreSQL',
+  },
   { command: 'rclone', debianPackage: 'rclone', for: 'syncing a folder to the S3 API' },
   { command: 'restic', debianPackage: 'restic', for: 'backups to the S3 API' },
   { command: 'go', debianPackage: 'golang-go', for: 'Porcupine, the linearizability checker' },

@@ -1,7 +1,11 @@
 import * as current from 'althing'
 import { migratePostgres } from 'althing/engines'
+import { postgres } from 'althing/transactions'
+import pg from 'pg'
 import { describe, expect, test } from 'vitest'
-import { postgresUnavailable } from '../engines/servers/postgres-server.ts'
+import { Bank } from '../engines/restore/bank.ts'
+import { dump as dumpOf, newDatabase, restore } from '../engines/restore/incidents.ts'
+import { postgresUnavailable, query } from '../engines/servers/postgres-server.ts'
 import { importOf03 } from './last-release.test-support.ts'
 import {
   connect,
@@ -56,6 +60,70 @@ describe.skipIf(postgresUnavailable() !== undefined)("an administrator's changes
         .toEqual(expected)
       await topics.topic(name).remove()
     }
+  })
+
+  test('a copy skips its tokens, and gets a copy of the home but not the original', async () => {
+    const urls = { store: await newDatabase(server), home: await newDatabase(server) }
+    const options = { name: 'bank', only: ['actors', 'keys'] }
+    const pay = async (at: typeof urls, ...ledger: number[]) => {
+      await using bank = await Bank.open(at, options)
+      await bank.pay(...ledger.slice(-1))
+      return { stops: await bank.audit(() => ledger), token: await bank.token() }
+    }
+    await pay(urls, 1)
+    const [main, east] = [dumpOf(urls.store), dumpOf(urls.home)]
+    await query(urls.store, 'vacuum full althing.sessions')
+    const original = await pay(urls, 1, 2)
+    const alone = await pay({ ...urls, store: restore(await newDatabase(server), main) }, 1, 3)
+    const both = await pay(
+      { store: restore(await newDatabase(server), main), home: restore(await newDatabase(server), east) },
+      1,
+      4,
+    )
+    expect([original.stops, alone.stops, both.stops]).toEqual([[], ['actors'], []])
+    expect([original.token < 1_000, alone.token > 1e10, both.token > alone.token + 1_000]).toEqual([
+      true,
+      true,
+      true,
+    ])
+  })
+
+  test('a stored origin from another database counts as a copy', async () => {
+    await (await connect('sampled')).close()
+    const sample =
+      '{"copy": "a", "since": "2027-01-01T00:00:00+00:00", "origin": {"major": 15, "table": "1", "system": "7", "database": "5"}, "isSynchronous": false}'
+    await server.query(`update sampled.sessions set reply = '${sample}' where used_at = 'infinity'`)
+    expect((await (await connect('sampled')).raw.incarnation?.())?.copy).toHaveLength(36)
+  })
+
+  test('a running client notices a restore in place', async () => {
+    const { store } = await connect('replaced')
+    const saved = dumpOf(server.url, '-n', 'replaced')
+    await store.put('lost', 1)
+    await expect.poll(() => server.query('drop schema replaced cascade')).toEqual([])
+    await expect(store.get('lost')).rejects.toMatchObject({ code: 'not-found' })
+    restore(server.url, saved)
+    expect(await store.put('new', 1)).toBeGreaterThan(1e10)
+  })
+
+  test('a dump of 0.3 that was restored over the updated schema is refused', async ({ skip }) => {
+    await (await connect('cleaned', await importOf03({ skip }))).close()
+    const saved = dumpOf(server.url, '-n', 'cleaned')
+    await (await connect('cleaned')).close()
+    expect(() => restore(server.url, saved, '--clean')).toThrow('errors ignored')
+    await expect(connect('cleaned')).rejects.toThrow('drop schema "cleaned" cascade')
+  })
+
+  test('an outbox keeps its order when its sequence starts again', async ({ onTestFinished }) => {
+    const pool = new pg.Pool({ connectionString: server.url })
+    onTestFinished(() => pool.end())
+    const [{ transactions }, database] = [await connect('sent'), postgres(pool)]
+    for (const data of [1, 2]) {
+      const outbox = await transactions.outbox('orders', database, { table: 'unsent' })
+      await database.transaction((client) => outbox.add(client, { topic: 'orders', data }))
+      await pool.query(`select setval('unsent_seq_seq', 1, false)`)
+    }
+    expect(await numberOf('select max(seq) from unsent')).toBe(2)
   })
 
   test('a renamed schema is refused until it has its name again', async () => {

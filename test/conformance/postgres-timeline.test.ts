@@ -193,7 +193,7 @@ describe.skipIf((postgresUnavailable() ?? bouncerUnavailable()) !== undefined)('
   test('serves a role that may only read, and one that cannot see the timeline', async () => {
     await standby.query(`create role reader login; grant usage on schema direct to reader;
       grant select on all tables in schema direct to reader; revoke execute on function pg_walfile_name from public;
-      revoke select on pg_stat_replication from public`)
+      revoke select on pg_stat_replication, pg_database from public; revoke execute on function pg_control_system from public`)
     const revisions = new Set<number>()
     for (const role of ['postgres', 'reader', 'app', 'postgres']) {
       await using althing = await open(`postgres://${role}@${standby.address}/postgres?schema=direct`, {

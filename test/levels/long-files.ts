@@ -6,6 +6,8 @@ export const longFiles: readonly string[] = [
   'test/conformance/{etcd,nats,postgres,redis}-faults.test.ts',
   'test/conformance/{etcd-proxy,etcd-weaknesses,nats-three-servers,redis-topologies,redis-weaknesses,shards,through-owner}.test.ts',
   'test/conformance/kafka-{cluster,security}.test.ts',
+  'test/conformance/restore-matrix.test.ts',
+  'test/processes/runbook.test.ts',
   'test/processes/streams-kafka.test.ts',
   'test/processes/postgres-{examples,kills,outgrown}.test.ts',
   'test/conformance/{differential,migrated-program,s3-differential,zookeeper-differential}.test.ts',

@@ -13,8 +13,8 @@ export const eventMutations: readonly Mutation[] = [
   {
     name: 'projection-trusts-its-offset',
     file: 'blocks/topics/events/projection.ts',
-    find: 'if (event.version <= position) continue',
-    replace: '',
+    find: 'if (event.version <= position)',
+    replace: 'if (false)',
     source: 'events that are read again after a crash are applied twice (marten#3059)',
     expected: ['projected-once', 'makes-progress'],
     recipe: 'events',

@@ -120,8 +120,8 @@ export const fileMutations: readonly Mutation[] = [
   {
     name: 'files-share-one-prefix',
     file: 'blocks/files/blob-space.ts',
-    find: 'return { blobs, identity, prefix: ',
-    replace: "return { blobs, identity, prefix: 'althing/files/', unused: ",
+    find: 'prefix: fileBlobsPrefix(identity)',
+    replace: "prefix: 'althing/files/'",
     source: "each store takes the other's blobs for strays",
     ...inUnitTests,
   },

@@ -6,7 +6,7 @@ export const streamMutations: readonly Mutation[] = [
   {
     name: 'stream-commits-without-its-token',
     file: 'blocks/streams/running/commits.ts',
-    find: 'writtenAt(keys.owner(id), token), ',
+    find: "writtenAt(keys.owner(id), token),\n        { target: 'lease', key: keys.owner(id), op: '=', value: lease.id },",
     replace: '',
     source: 'a former owner that wakes up commits what its successor has done too',
     expected: ['stream-results', 'expected-failures', 'nothing-left-behind'],
@@ -57,7 +57,7 @@ export const streamMutations: readonly Mutation[] = [
   {
     name: 'stream-ignores-what-kafka-decided',
     file: 'blocks/streams/running/commits.ts',
-    find: 'committed === prepared.number ? prepared.checkpoint : before',
+    find: 'committed === prepared.number ? { ...prepared.checkpoint, transaction: committed } : before',
     replace: 'before',
     source: 'a process dies between the commit in Kafka and that in the store',
     test: 'blocks/streams/running/commits.test.ts',

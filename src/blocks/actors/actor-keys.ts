@@ -39,6 +39,7 @@
 // Each home holds the gates, its partitions' keys from above, and these:
 //
 //     home/name                which home this store is
+//     home/pair/NAME           the generation of that home, which the main store has too
 //     home/mover               the stamp of the last write of a mover
 //     home/paused              no tells are relayed to this home          on a backup's lease
 //     fence/PARTITION          the owner's token, or 0. It exists only where the partition is served
@@ -135,6 +136,7 @@ export const families = [
 export type Family = (typeof families)[number]
 
 export class ActorKeys {
+  readonly name: string
   readonly root: string
   readonly schema: string
   readonly pins: string
@@ -158,6 +160,7 @@ export class ActorKeys {
 
   constructor(name: string) {
     const { root, kind, owners } = placementKeys(name)
+    this.name = name
     this.root = root
     this.schema = `${root}live/schema`
     this.pins = `${root}live/pins/`
@@ -186,6 +189,10 @@ export class ActorKeys {
 
   fence(partition: number): string {
     return `${this.root}fence/${partition}`
+  }
+
+  pair(home: string): string {
+    return `${this.root}home/pair/${home}`
   }
 
   reach(host: string): string {

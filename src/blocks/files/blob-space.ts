@@ -10,6 +10,9 @@ import { isAbsent } from '../../core/block/key-operations.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { randomId } from '../../core/block/names.ts'
+import type { Pairing } from '../../core/block/pairing.ts'
+import { reportFailure } from '../../core/contracts/background-failure.ts'
+import { blobPairing } from './blob-pairing.ts'
 import type { Draft } from './draft.ts'
 import { fileKeys } from './file-keys.ts'
 import { pageOf } from './store-view.ts'
@@ -29,6 +32,7 @@ export interface Bucket {
   readonly blobs: Blobs
   readonly identity: string
   readonly prefix: string
+  readonly pairing: Pairing | undefined
 }
 
 interface Session {
@@ -109,13 +113,26 @@ export class BlobSpace {
       value = pageOf(replies[0]).kvs[0]?.value ?? own
     }
     const identity = textFromBytes(value)
-    return { blobs, identity, prefix: fileBlobsPrefix(identity) }
+    return {
+      blobs,
+      identity,
+      prefix: fileBlobsPrefix(identity),
+      pairing: blobPairing(store, world, blobs, identity),
+    }
   }
 
   async #startSession(): Promise<void> {
     const { store, world, keeper, ttlMs, closing: signal } = this.#parts
-    if (this.#current === undefined) await assertRightBlobs(store, await this.bucket(), signal)
-    else {
+    if (this.#current === undefined) {
+      const bucket = await this.bucket()
+      await assertRightBlobs(store, bucket, signal)
+      // A short program ends before its first collection.
+      await bucket.pairing
+        ?.renew()
+        .catch((error: unknown) =>
+          reportFailure(world, 'could not confirm that the blobs belong to this store', error),
+        )
+    } else {
       this.#current.isRetired = true
       if (this.#current.underWay === 0) void this.#end(this.#current)
     }

@@ -25,7 +25,7 @@ export const files = {
     blobs: { write: ['blobs/'] },
   },
   data: { files: () => fileInventory },
-  reserve: { files: { upkeep: ['files/(swept|[glqst]/)'] } },
+  reserve: { files: { upkeep: ['files/(swept|pair|[glqst]/)'] } },
   operations: { files: () => import('./file-operations.ts') },
   workloads: { files: () => import('./sim/files.ts') },
   metrics: { files: (): ServerModule => import('./server/blob-metrics.ts') },

@@ -49,7 +49,8 @@ export class Collector {
 
   /** A part that fails holds up no other, and stays for the next pass. The first failure is thrown at the end. */
   async run(sweepsAll: boolean): Promise<void> {
-    const { world, keepDeletedMs } = this.#parts
+    const { world, space, keepDeletedMs } = this.#parts
+    await (await space.bucket()).pairing?.renew()
     const nowMs = world.clock.wallMs()
     await this.#collect({ key: fileKeys.allGarbage.key, end: fileKeys.garbage(nowMs - keepDeletedMs + 1) })
     // From a clock that was ahead.

@@ -11,6 +11,8 @@ export const fileKeys = {
   identity: fileIdentityKey,
   /** When all blobs were last compared with the store. */
   swept: `${prefix}swept`,
+  /** See `blob-pairing.ts`. */
+  pair: `${prefix}pair`,
   /** The root's entry. Absent until the root is counted. */
   root: `${prefix}root`,
   entry: (directory: string, name: string) => `${prefix}n/${directory}/${byteStringFromText(name)}`,

@@ -18,6 +18,7 @@ import type { Requirements } from '../../core/block/guarantees.ts'
 import { lockRequirements, LockService } from '../locks/lock.ts'
 import { leaseTtlMs, randomId } from '../../core/block/names.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
+import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { BlobSpace } from './blob-space.ts'
 import { treeParts, type TreeParts } from './buckets/tree-parts.ts'
 import { checkData } from './byte-source.ts'
@@ -508,9 +509,7 @@ export class FileService extends Service {
         }
       } catch (error) {
         if (signal.aborted || isAlthingError(error, 'closed')) return
-        world.logger.log('warn', 'could not reclaim the space of deleted files; retrying in the next pass', {
-          error: String(error),
-        })
+        reportFailure(world, 'could not reclaim the space of deleted files; retrying in the next pass', error)
       }
       await pause(world, backoffMs(world.random, every, 0), signal)
     }

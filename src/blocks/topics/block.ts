@@ -1,5 +1,5 @@
 import type { Block } from '../declaration.ts'
-import type { ServerModule } from '../late-parts.ts'
+import type { LateCommand, ServerModule } from '../late-parts.ts'
 import { topicInventory } from './topic-inventory.ts'
 import { topicRequirements, TopicService } from './topic-service.ts'
 import { topicAdapters } from './adapters/topic-adapters.ts'
@@ -26,6 +26,11 @@ export const topics = {
   data: { topics: () => topicInventory },
   reserve: { topics: { upkeep: ['topics/*/groups/'] } },
   operations: { topics: () => import('./topic-operations.ts') },
+  commandGroups: {
+    topics: {
+      more: [async (): LateCommand => (await import('./cli/adopt-command.ts')).registerAdoptCommand],
+    },
+  },
   workloads: {
     log: () => import('./sim/log.ts'),
     topics: () => import('./sim/topics.ts'),

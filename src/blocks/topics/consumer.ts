@@ -289,7 +289,9 @@ function spanOf(work: GroupMessage<unknown> | GroupBatch<unknown>): Span {
   const isOfGroup = typeof work === 'object' && work?.lost instanceof AbortSignal
   const messages = !isOfGroup ? [] : 'messages' in work ? work.messages : [work]
   const [first, last] = [messages[0]?.offset, messages.at(-1)?.offset]
-  if (typeof first === 'number' && typeof last === 'number') return { first, last }
+  const timeMs = messages.at(-1)?.timeMs
+  if (typeof first === 'number' && typeof last === 'number')
+    return { first, last, anchor: timeMs === undefined ? undefined : [last, timeMs] }
   throw invalidArgument('message', work, 'a message or batch of this consumer')
 }
 

@@ -4,6 +4,7 @@ import type { Log, NativeTransactions, NativeWriter, Partition } from '../../cor
 import type { CallOptions, Compare, KeyValue, Store } from '../../core/contracts/store.ts'
 import { fenceCompare } from '../../core/block/fencing.ts'
 import { deleteKey, putJson, readKeys, recordIn, writtenAt } from '../../core/block/key-operations.ts'
+import type { Anchor } from './anchor.ts'
 import type { GroupKeys, OffsetRecord } from './topic-keys.ts'
 import type { Changes } from './transaction-draft.ts'
 import type { Transactions } from './transactions.ts'
@@ -22,6 +23,7 @@ export interface GroupOffsetParts {
 export interface Span {
   readonly first: number
   readonly last: number
+  readonly anchor?: Anchor | undefined
 }
 
 /**
@@ -34,6 +36,8 @@ export class GroupOffset {
   readonly #ownerKey: string
   #stored: OffsetRecord = { offset: 0 }
   #revision = 0
+  /** The last message that the application has finished. */
+  finished: Anchor | undefined
   #native: { readonly writer: NativeWriter; offset: number } | undefined
   readonly #writes = new InOrder()
 
@@ -48,6 +52,10 @@ export class GroupOffset {
     return Math.max(this.#stored.offset, this.#native?.offset ?? 0)
   }
 
+  get anchor(): Anchor | undefined {
+    return this.#stored.anchor
+  }
+
   /** Before reading. Where the group uses the log's own transactions, this fences the former owner there and learns its offset. */
   async takeOver(call: CallOptions): Promise<void> {
     const { log, keys, of } = this.#parts
@@ -60,7 +68,9 @@ export class GroupOffset {
   advance(offset: () => number, call: CallOptions): Promise<void> {
     return this.#writes.run(async () => {
       const wanted = offset()
-      while (wanted > this.#stored.offset) await this.#tryWrite({ ...this.#stored, offset: wanted }, call)
+      const anchor = this.finished !== undefined && this.finished[0] < wanted ? this.finished : this.anchor
+      while (wanted > this.#stored.offset)
+        await this.#tryWrite({ ...this.#stored, offset: wanted, anchor }, call)
     })
   }
 
@@ -72,7 +82,7 @@ export class GroupOffset {
   commitWith({ appends, compare, then }: Changes, span: Span, call: CallOptions): Promise<boolean> {
     return this.#writes.run(async () => {
       this.assertUncommitted(span)
-      const record = { ...this.#stored, offset: span.last + 1 }
+      const record = { ...this.#stored, offset: span.last + 1, anchor: span.anchor }
       const revision = await this.#parts.transactions.commit(
         { appends, compare: [...this.#guard(), ...compare], then: [putJson(this.#key, record), ...then] },
         call,
@@ -129,7 +139,7 @@ export class GroupOffset {
       await this.#refresh(call)
       await writer.commit([], offset, call)
     }
-    await this.#write({ offset, isNative: true }, call)
+    await this.#write({ offset, anchor: this.anchor, isNative: true }, call)
     return native
   }
 

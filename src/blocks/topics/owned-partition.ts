@@ -2,6 +2,7 @@ import { detached } from '../../core/base/async-context.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { formatDurationMs } from '../../core/base/duration.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
+import { diverged } from '../../core/block/pairing.ts'
 import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import { beginOperation, isTraced, samples, type Operation } from '../../core/contracts/tracing.ts'
@@ -9,6 +10,7 @@ import { pause, settledWithin } from '../../core/contracts/waiting.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import { handlingOf } from '../../core/messages/traced-handler.ts'
+import type { Divergence } from './anchor.ts'
 import type { CommitTimer } from './commit-timer.ts'
 import type { Feed, Source } from './feed.ts'
 import { type GroupOffset, type GroupOffsetParts, notOwned, type Span } from './group-offset.ts'
@@ -69,7 +71,15 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     this.#finished = offset
     const { unreadable } = parts.settings
     const onChange = (): void => this.#onRead()
-    this.#reader = new PartitionReader({ ...parts, offset, unreadable, lost: this.lost, onChange })
+    this.#reader = new PartitionReader({
+      ...parts,
+      offset,
+      anchor: parts.offset.anchor,
+      unreadable,
+      lost: this.lost,
+      onChange,
+      onDiverged: (divergence) => this.#onDiverged(divergence),
+    })
     this.#commitSoon()
   }
 
@@ -117,13 +127,17 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     if (!this.#isAtWork) return
     this.#isAtWork = false
     this.#handling?.end('succeeded')
-    if (this.#parts.settings.commit === 'auto') this.#finished = this.#handed
+    if (this.#parts.settings.commit === 'auto') {
+      this.#finished = this.#handed
+      this.#parts.offset.finished = this.#reader.anchor
+    }
     this.#afterWork()
   }
 
-  async commit({ last }: Span, call: CallOptions): Promise<void> {
+  async commit(span: Span, call: CallOptions): Promise<void> {
+    const { last } = span
     this.#assertOwned(last)
-    this.#finishUpTo(last)
+    this.#finishUpTo(span)
     const { offset } = this.#parts
     await this.#fenced(offset.advance(() => Math.max(last + 1, this.#position()), call))
   }
@@ -134,7 +148,7 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     const result = this.#lastTransaction.then(async () => {
       try {
         const value = await this.#fenced(this.#transact(span, work, call))
-        this.#finishUpTo(span.last)
+        this.#finishUpTo(span)
         return value
       } catch (error) {
         if (this.#parts.offset.committed <= span.last) this.#failedAt = Math.min(this.#failedAt, span.first)
@@ -186,7 +200,8 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     this.#handling = beginOperation(handlingOf(handled, isSampled))
   }
 
-  #finishUpTo(last: number): void {
+  #finishUpTo({ last, anchor }: Span): void {
+    if (last >= this.#finished) this.#parts.offset.finished = anchor
     this.#finished = Math.max(this.#finished, last + 1)
     if (this.#failedAt <= last) this.#failedAt = Infinity
     this.#commitSoon()
@@ -206,18 +221,35 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
   }
 
   #onRead(): void {
-    const { world, feed, of, keys, offset } = this.#parts
     if (!isAlthingError(this.#reader.failure, 'future-revision')) {
-      feed.offer(this)
+      this.#parts.feed.offer(this)
       return this.#commitSoon()
     }
-    const fields = { ...of, group: keys.group, offset: offset.committed }
+    // The log has lost messages that were read. The next tenure starts from the stored offset.
+    const { world, of, keys } = this.#parts
+    world.logger.log('warn', "the partition has lost messages; resuming at the group's committed offset", {
+      ...of,
+      group: keys.group,
+    })
+    this.#failedAt = 0
+    void this.leave()
+  }
+
+  /** A store's own log is the same log after a failover. Any other may be a wrong one, so its times prove nothing. */
+  #onDiverged({ offset, isCertain }: Divergence): void {
+    const { world, log, of, keys } = this.#parts
+    const fields = { ...of, group: keys.group, offset: this.#parts.offset.committed, next: offset }
+    if (!isCertain && log.place !== undefined)
+      throw diverged(
+        `partition ${of.partition} of '${of.topic}' no longer has the last message that the group '${keys.group}' handled. Check the log's URL. To go on at the first newer message, run \`althing topics reset-offsets ${of.topic} ${keys.group} ${offset} --partition ${of.partition}\``,
+        fields,
+      )
     world.logger.log(
       'warn',
-      "the consumer group's offset is past the end of the partition; restarting from the beginning",
+      "the consumer group's offset is past the end of the messages that survive; moving it back",
       fields,
     )
-    void this.moveTo(0)
+    void this.moveTo(offset)
   }
 
   #commitSoon(): void {
@@ -228,9 +260,9 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
   async #commitNow(): Promise<void> {
     const { world, offset } = this.#parts
     const { signal } = this.#ended
-    const position = this.#position()
+    let position = 0
     const advance = async (): Promise<void> => {
-      if (!this.#isOver) await offset.advance(() => position, { signal })
+      if (!this.#isOver) await offset.advance(() => (position = this.#position()), { signal })
     }
     try {
       await this.#fenced(throughOutages(world, signal, advance))

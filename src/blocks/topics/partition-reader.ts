@@ -1,7 +1,7 @@
 import { detached } from '../../core/base/async-context.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { errorText } from '../../core/base/error-text.ts'
-import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
+import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import {
   type Log,
@@ -9,10 +9,12 @@ import {
   type LogRecord,
   type Partition,
   type ReadReply,
+  type ReadRequest,
 } from '../../core/contracts/log.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
+import { type Anchor, type Divergence, findDivergence, hasAnchor } from './anchor.ts'
 import { keyFromBytes } from './binary-keys.ts'
 import type { Source } from './feed.ts'
 import type { MessageFormat } from './message-format.ts'
@@ -27,6 +29,12 @@ export interface ReaderParts<Data> {
   readonly format: Pick<MessageFormat<Data>, 'decode'>
   readonly of: Partition
   readonly offset: number
+  readonly anchor?: Anchor | undefined
+  /**
+   * `offset` is not in the log's history. Throw to stop; otherwise the reader goes on at the divergence. Without this
+   * function, or once the reader has moved, it fails with `future-revision`.
+   */
+  onDiverged?(this: void, divergence: Divergence): void
   /** Stops before this offset. Default: never. */
   readonly until?: number | undefined
   /** How many partitions share the buffer. */
@@ -66,10 +74,16 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
   #room: Deferred<void> | undefined
   #isStopped = false
   #hasReadAll = false
+  #lastTaken: Anchor | undefined
+  #lastRead: Anchor | undefined
+  /** The log's continuity before the last read. `undefined` if the position must be checked. */
+  #continuity: string | undefined
 
   constructor(parts: ReaderParts<Data>) {
     this.#parts = parts
     this.#next = parts.offset
+    this.#lastTaken = parts.anchor
+    this.#lastRead = parts.anchor
     detached(() => this.#run()).catch((error: unknown) => {
       if (this.#isStopped) return
       this.#failure = { error }
@@ -94,6 +108,16 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
   /** Every message before this offset has been taken. */
   get position(): number {
     return this.#chunks[0]?.[this.#at]?.offset ?? this.#next
+  }
+
+  /** Belongs with {@link position}. */
+  get anchor(): Anchor | undefined {
+    return this.#lastTaken
+  }
+
+  /** The log has confirmed the position. */
+  get isChecked(): boolean {
+    return this.#continuity !== undefined
   }
 
   take(): TopicMessage<Data> {
@@ -122,8 +146,10 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
     return chunk
   }
 
-  #advance(chunk: readonly unknown[], count: number): void {
+  #advance(chunk: readonly TopicMessage<Data>[], count: number): void {
     this.#at += count
+    const last = chunk[this.#at - 1]
+    if (last !== undefined) this.#lastTaken = [last.offset, last.timeMs]
     if (this.#at < chunk.length) return
     this.#at = 0
     this.#chunks.shift()
@@ -157,16 +183,20 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
         if (world.clock.monotonicMs() - beganMs < emptyPauseMs) await pause(world, emptyPauseMs, signal, true)
       }
       while (this.#chunks.length > 1 && !this.#isStopped) {
+        const pausedMs = world.clock.monotonicMs()
         this.#room = createDeferred()
         await this.#room.promise
+        // A failover may have gone unnoticed meanwhile.
+        if (world.clock.monotonicMs() - pausedMs > busyWaitMs) this.#continuity &&= 'paused'
       }
     }
   }
 
   async #read(offset: number, bytesMax: number, waitMs: number): Promise<ReadReply> {
-    const { world, log, of, until } = this.#parts
+    const { world, of, until } = this.#parts
     const { signal } = this.#stop
-    const read = (): Promise<ReadReply> => log.read(of, { offset, bytesMax, waitMs }, { signal })
+    const read = (): Promise<ReadReply> =>
+      this.#checkedRead({ offset, bytesMax, waitMs }).catch((error: unknown) => this.#relocate(error))
     try {
       return await throughOutages(world, signal, read, until === undefined ? Infinity : finiteOutageMs)
     } catch (error) {
@@ -180,6 +210,36 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
       )
       return { records: [], next: start, highWatermark: start }
     }
+  }
+
+  async #checkedRead(request: ReadRequest): Promise<ReadReply> {
+    const { log, of } = this.#parts
+    const call = { signal: this.#stop.signal }
+    const before = log.continuity?.() ?? ''
+    const isSure = (): boolean =>
+      this.#lastRead === undefined || this.#continuity === (log.continuity?.() ?? '')
+    const reply = await log.read(of, isSure() ? request : { ...request, waitMs: 0 }, call)
+    if (!isSure() && !(await hasAnchor(log, of, this.#lastRead as Anchor, call)))
+      throw refusal(
+        'future-revision',
+        `partition ${of.partition} of '${of.topic}' has lost messages before offset ${request.offset}; read it again from a time`,
+        { ...of },
+      )
+    const last = reply.records.at(-1)
+    if (last !== undefined) this.#lastRead = [last.offset, last.timeMs]
+    this.#continuity = before
+    return reply
+  }
+
+  async #relocate(error: unknown): Promise<ReadReply> {
+    const { log, of, offset, anchor, onDiverged } = this.#parts
+    if (!isAlthingError(error, 'future-revision') || onDiverged === undefined || this.#next !== offset)
+      throw error
+    const divergence = await findDivergence(log, of, offset, anchor, { signal: this.#stop.signal })
+    onDiverged(divergence)
+    this.#lastRead = undefined
+    this.#lastTaken = undefined
+    return { records: [], next: divergence.offset, highWatermark: Infinity }
   }
 
   async #buffer({ records, next }: ReadReply, until: number): Promise<void> {

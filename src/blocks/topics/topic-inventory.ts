@@ -8,6 +8,7 @@ export const topicInventory: BlockData = {
     { prefix: '/althing/topics/', lifetime: 'process' },
     { prefix: '/althing/topics/*/groups/*/offsets/', lifetime: 'durable', decode: recordIn },
     { prefix: '/althing/topics/_writers/*/decision', lifetime: 'durable', decode: recordIn },
+    { prefix: '/althing/topics/_writers/logs/', lifetime: 'durable', decode: recordIn },
     {
       prefix: '/althing/topics/*/feeds/*/position',
       lifetime: 'durable',

@@ -1,6 +1,7 @@
 import type { ProcessRecord } from '../../core/base/version.ts'
 import { type ByteString, type KeySpan, prefixRange } from '../../core/base/bytes.ts'
 import { keySegment } from '../../core/block/names.ts'
+import type { Anchor } from './anchor.ts'
 import type { Assignment } from './topic-types.ts'
 
 /**
@@ -12,6 +13,7 @@ import type { Assignment } from './topic-types.ts'
  *     NAME/groups/GROUP/owners/N     on the member's lease; the create revision is the fencing token
  *     NAME/groups/GROUP/plan         which member is to have which partition
  *     _writers/store                 the id of this store, which begins the ids of its writers
+ *     _writers/logs/PLACE            the incarnation of this store that uses that log
  *     _writers/ID/alive              on the lease of a writer of transactions; no topic's name begins with `_`
  *     _writers/ID/decision           its last committed transaction
  */
@@ -29,6 +31,7 @@ export interface OwnerRecord {
 
 export interface OffsetRecord {
   readonly offset: number
+  readonly anchor?: Anchor | undefined
   /** The log's own transactions move the offset too, and may be ahead. */
   readonly isNative?: boolean | undefined
 }

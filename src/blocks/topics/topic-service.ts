@@ -12,6 +12,7 @@ import { type SinkOptions, startSink } from './feeds/store-sink.ts'
 import type { Runner } from './runner.ts'
 import type { TopicAccess } from './topic-access.ts'
 import { Consumer } from './consumer.ts'
+import { ownedLog } from './log-owner.ts'
 import { MessageFormat } from './message-format.ts'
 import { Producer } from './producer.ts'
 import { Topic, type TopicParts } from './topic.ts'
@@ -67,7 +68,7 @@ export class TopicService extends Service {
     const { store, world, program = '', openLog = store.openLog?.bind(store) } = options
     this.#program = program
     this.#isOwnLog = options.openLog === undefined
-    this.#catalog = new TopicCatalog(openLog, world)
+    this.#catalog = new TopicCatalog(openLog && (async () => ownedLog(store, world, await openLog())), world)
     this.#transactions = new Transactions({
       store,
       world,

@@ -52,6 +52,7 @@ import { indexUpkeep } from '../workflows/state-index.ts'
 import type { TypedSaga, TypedSagaHandle } from '../workflows/typed-signals.ts'
 import { readUnfinished, summarizeUnfinished, type Unfinished } from '../workflows/unfinished.ts'
 import type { Inbox, InboxOptions } from './sql/inbox.ts'
+import { catchUpSequence } from './sql/outbox-sequence.ts'
 import type { Outbox, Running } from './sql/outbox.ts'
 import type { OutboxSink } from './sql/relay.ts'
 import type { SqlDatabase } from './sql/sql-database.ts'
@@ -320,6 +321,7 @@ export class TransactionService extends Service {
       what: 'the role of the relay',
     }
     const table = await this.#table(database, 'outbox', options).create(outboxColumns)
+    await catchUpSequence(table)
     const toQueues: OutboxSink = {
       send: ({ topic, data, ...job }) => this.#queues.queue(topic).add(data as string, job),
     }

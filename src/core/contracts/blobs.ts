@@ -59,6 +59,8 @@ export interface Blobs {
    * engines have it.
    */
   locate?(key: string, options?: CallOptions): Promise<readonly BlobLocation[]>
+  /** Names the bucket or folder, if it is not the store's own. For internal use by the blocks. */
+  readonly place?: string
   /** Administers block storage. Present only on an Althing cluster. */
   readonly admin?: BlockAdmin
   /** Closes the client. Calls in flight reject with `closed`. Idempotent. */

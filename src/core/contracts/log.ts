@@ -14,6 +14,10 @@ export interface Log {
   readonly capabilities: LogCapabilities
   /** Returns the `waitMs` for a consumer's next read of an idle partition, in milliseconds. Default: 5,000. */
   idleWaitMs?(): number
+  /** Names the server, if the log is not the store's own. For internal use by the blocks. */
+  readonly place?: string
+  /** Returns a value that changes when the server may have lost records. Readers then check their position. */
+  continuity?(): string
   /**
    * Creates a topic, or updates its settings. Rejects with `conflict` if it exists with a different number of
    * partitions.

@@ -67,6 +67,11 @@ export interface Store {
   readonly broadcast?: Broadcast
   /** Present if the engine has expiring keys without history. For internal use by the blocks. */
   readonly plainKeys?: PlainKeys
+  /**
+   * Present if the engine notices restores. `copy` is a new id in each restored or replicated copy of the data.
+   * For internal use by the blocks.
+   */
+  incarnation?(): Promise<{ readonly copy?: string | undefined; readonly mayHaveLostWrites: boolean }>
   /** Opens a client for topics, if the engine stores them. Close it before the store. */
   openLog?(): Promise<Log>
   /** Opens a client for jobs, if the engine has native queues. Close it before the store. */

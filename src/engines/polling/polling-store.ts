@@ -53,6 +53,7 @@ export interface PollingStoreOptions<Call, Answer, Command, Reply> {
   readonly openLog?: () => Promise<Log>
   readonly openBlobs?: () => Promise<Blobs>
   readonly openJobs?: () => Promise<JobStore>
+  readonly incarnation?: Store['incarnation']
 }
 
 const dropHistoryEveryMs = 2_000
@@ -69,6 +70,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
   readonly openLog?: () => Promise<Log>
   readonly openBlobs?: () => Promise<Blobs>
   readonly openJobs?: () => Promise<JobStore>
+  readonly incarnation?: Store['incarnation']
   readonly broadcast: ServerBroadcast<Call, Answer>
   readonly #calls: Calls<Call, Answer>
   readonly #connection: ServerConnection<Call, Answer>
@@ -92,6 +94,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     if (openLog !== undefined) this.openLog = openLog
     if (options.openBlobs !== undefined) this.openBlobs = options.openBlobs
     if (options.openJobs !== undefined) this.openJobs = options.openJobs
+    if (options.incarnation !== undefined) this.incarnation = options.incarnation
     this.#calls = calls
     this.#connection = connection
     this.#commands = commands

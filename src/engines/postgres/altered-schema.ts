@@ -1,4 +1,5 @@
 import { refusal } from '../../core/contracts/errors.ts'
+import { diverged } from '../../core/block/pairing.ts'
 import { type PostgresClient, types } from './library.ts'
 import type { Place } from './place.ts'
 
@@ -14,7 +15,7 @@ const orphans = ({ name, schema }: Place): string => `
   where k.relnamespace = to_regnamespace('${schema}') and k.relname = 'keys' and not has_table_privilege(owner, k.oid, 'select')`
 
 /**
- * Looks for two changes by an administrator that PostgreSQL does not carry through. After a rename, the functions still name
+ * Looks for changes by an administrator that PostgreSQL does not carry through. After a rename, the functions still name
  * the old schema, which may now be another store. After the tables change owner, views and functions keep the old one.
  */
 export async function checkAlteredSchema(
@@ -23,9 +24,14 @@ export async function checkAlteredSchema(
   mayMigrate: boolean,
 ): Promise<void> {
   const { name, schema } = place
-  const text = `select substring(prosrc from '"([a-z0-9_]+)"[.]epoch') as "firstName", array_to_string(array(${orphans(place)}), '; ') as repair
+  const text = `select substring(prosrc from '"([a-z0-9_]+)"[.]epoch') as "firstName", array_to_string(array(${orphans(place)}), '; ') as repair,
+  prosrc !~ 'store_leases' and to_regclass('${schema}.store_leases') is not null as "isMixed"
 from pg_proc where proname = 'keep_alive' and pronamespace = to_regnamespace('${schema}')`
-  const { firstName, repair } = (await client.query({ text, types })).rows[0] ?? {}
+  const { firstName, repair, isMixed } = (await client.query({ text, types })).rows[0] ?? {}
+  if (isMixed === true)
+    throw diverged(
+      `the schema ${name} mixes two versions, as after \`pg_restore --clean\` of an older dump. Run \`drop schema ${schema} cascade\`, and restore the dump again`,
+    )
   if (typeof firstName === 'string' && firstName !== name)
     throw refusal(
       'conflict',

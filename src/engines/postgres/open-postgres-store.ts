@@ -122,6 +122,7 @@ async function openOn(
       notices: functions.sharesSyncs === true ? new PostgresNotices(calls, connection, place) : undefined,
       capabilities,
       history,
+      incarnation: () => calls.repeat({}, (attempt) => commands.incarnation(attempt)),
       openJobs,
       openLog: postgresLog && (() => postgresLog({ ...shared, store })),
       openBlobs: postgresBlobs && (() => postgresBlobs({ ...shared, store })),

@@ -4,6 +4,7 @@ import {
   type LeaseStatus,
   type RangeReply,
   type RangeRequest,
+  type Store,
   storeLimits,
   type TxnReply,
 } from '../../core/contracts/store.ts'
@@ -30,6 +31,7 @@ import type { Place } from './place.ts'
 import type { Statement } from './postgres-connection.ts'
 import { rangeReplyOf, rangeStatement } from './range-query.ts'
 import type { SchemaFeatures } from './schema-features.ts'
+import { incarnationQuery } from './sql/timeline.ts'
 import type { Timeline } from './timeline.ts'
 
 const leasesPerSweep = 500
@@ -135,6 +137,14 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
       const page = statusesOf(await this.#run(attempt, this.#leasesAfter(all.at(-1)?.lease ?? 0, ids)))
       for (const status of page) all.push(status)
       if (page.length < leasesPerPage) return all
+    }
+  }
+
+  async incarnation(attempt: Attempt): ReturnType<NonNullable<Store['incarnation']>> {
+    const [row] = await this.#run(attempt, { text: incarnationQuery(this.#place.schema) })
+    return {
+      copy: (row?.copy ?? undefined) as string | undefined,
+      mayHaveLostWrites: row?.mayHaveLostWrites === true,
     }
   }
 

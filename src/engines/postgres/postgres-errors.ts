@@ -15,6 +15,8 @@ const codes: Readonly<Record<string, ErrorCode>> = {
   // See `isOfNames`.
   '26000': 'unavailable',
   '42P05': 'unavailable',
+  // `pg_restore` has not built the indexes yet.
+  '42P10': 'unavailable',
   '40001': 'unavailable',
   '40P01': 'unavailable',
   '55P03': 'unavailable',
@@ -41,6 +43,10 @@ const codesByText: readonly (readonly [RegExp, ErrorCode])[] = [
 /** The check that `Timeline` adds to a statement has failed. */
 export function isOfOtherServer(error: unknown): boolean {
   return isOfServer(error) && error.message.includes(otherServer)
+}
+
+export function isOfMissingTable(error: unknown): boolean {
+  return isOfServer(error) && codes[error.code] === 'not-found'
 }
 
 /** What a failure of the library or of the server means. */

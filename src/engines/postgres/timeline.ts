@@ -2,12 +2,14 @@ import type { World } from '../../core/contracts/world.ts'
 import { backendMarker } from './inspect-backends.ts'
 import { type PostgresClient, processIdOf, type QueryConfig, type Row, types } from './library.ts'
 import type { Place } from './place.ts'
-import { isOfOtherServer, otherServer } from './postgres-errors.ts'
-import { adoptTimeline, currentTimeline } from './sql/timeline.ts'
+import { isOfMissingTable, isOfOtherServer, otherServer } from './postgres-errors.ts'
+import { adoptTimeline, currentTimeline, tableOid } from './sql/timeline.ts'
 
 /** Replication settings change without a restart. */
 const recheckMs = 30_000
-const startedMs = `(date_part('epoch', pg_postmaster_start_time()) * 1000)::bigint`
+/** Changes when the server restarts, or the tables are replaced. */
+const instanceOf = ({ schema }: Place): string =>
+  `concat((date_part('epoch', pg_postmaster_start_time()) * 1000)::bigint, '/', ${tableOid(schema)})`
 
 /** A pooler makes up the process id that it gives its clients. */
 export function isDirect(client: PostgresClient, serverPid: unknown): boolean {
@@ -15,7 +17,7 @@ export function isDirect(client: PostgresClient, serverPid: unknown): boolean {
 }
 
 /**
- * Detects PostgreSQL failovers, by letting statements run only on a primary whose WAL timeline the store has
+ * Detects PostgreSQL failovers and restores, by letting statements run only on a primary whose WAL timeline the store has
  * recorded. The check is added to the first statement of each connection. Behind a pooler it is added to all,
  * because a pooler can switch servers under an open connection. See
  * `docs/decisions/0056-postgres-timelines.md`.
@@ -40,6 +42,11 @@ export class Timeline {
     return this.#world.clock.monotonicMs() >= this.#dueMs
   }
 
+  /** No write has been lost for as long as this stays the same. */
+  get server(): string {
+    return this.#server
+  }
+
   /** Records a revision that the server has acknowledged. */
   see(revision: number): void {
     if (revision > this.#seen) this.#seen = revision
@@ -51,11 +58,11 @@ export class Timeline {
    */
   async adopt(client: PostgresClient): Promise<void> {
     const text = `set local statement_timeout = 0; ${adoptTimeline(this.#place.schema, this.#seen)};
-select coalesce(current_setting('althing.timeline', true), '') as timeline, ${startedMs} as started, pg_backend_pid() as pid`
+select coalesce(current_setting('althing.timeline', true), '') as timeline, ${instanceOf(this.#place)} as instance, pg_backend_pid() as pid`
     const results = (await client.query({ text, types })) as unknown as [unknown, unknown, { rows: [Row] }]
-    const { timeline, started, pid } = results[2].rows[0] as {
+    const { timeline, instance, pid } = results[2].rows[0] as {
       timeline: string
-      started: number
+      instance: string
       pid: number
     }
     if (this.#timeline !== '' && timeline !== this.#timeline)
@@ -68,19 +75,21 @@ select coalesce(current_setting('althing.timeline', true), '') as timeline, ${st
         },
       )
     this.#timeline = timeline
-    this.#server = timeline + started
+    this.#server = timeline + instance
     this.#checked = isDirect(client, pid) ? new WeakSet() : undefined
     this.#dueMs = this.#world.clock.monotonicMs() + recheckMs
   }
 
   async query(client: PostgresClient, config: QueryConfig): Promise<readonly Row[]> {
     const checked = this.#checked
-    if (checked?.has(client) === true) return (await client.query({ ...config, types })).rows
     try {
+      if (checked?.has(client) === true) return (await client.query({ ...config, types })).rows
       const { rows } = await client.query(this.#guarded(client, config))
       checked?.add(client)
       return rows
     } catch (error) {
+      // A dump may be about to replace the schema under the open connections.
+      if (isOfMissingTable(error)) this.#dueMs = -Infinity
       if (!isOfOtherServer(error)) throw error
       await this.adopt(client)
       return (await client.query(this.#guarded(client, config))).rows
@@ -90,7 +99,7 @@ select coalesce(current_setting('althing.timeline', true), '') as timeline, ${st
   #guarded(client: PostgresClient, { text, values = [], name }: QueryConfig): QueryConfig {
     const isKnown = this.#timeline !== ''
     const marker = backendMarker(`$${values.length + 2}`)
-    const server = `case when pg_is_in_recovery() then 'standby' when ${marker} then ${isKnown ? currentTimeline : "''"} || ${startedMs}::text end`
+    const server = `case when pg_is_in_recovery() then 'standby' when ${marker} then ${isKnown ? currentTimeline : "''"} || ${instanceOf(this.#place)} end`
     // Null, or a cast that fails: plain SQL has no other way to raise an error.
     const guard = `('${otherServer}' || nullif(${server}, $${values.length + 1}))::int`
     return {

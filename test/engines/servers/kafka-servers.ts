@@ -1,5 +1,5 @@
-import { execFile } from 'node:child_process'
-import { existsSync, readdirSync, writeFileSync } from 'node:fs'
+import { execFile, execFileSync } from 'node:child_process'
+import { existsSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { promisify } from 'node:util'
 import { waitTimeoutMs } from '../../levels/level.ts'
@@ -95,6 +95,18 @@ export class KafkaServers {
       if (server.isRunning && !server.log.includes('Kafka Server started')) throw new Error(server.log)
     })
     if (!server.isRunning) throw new Error(server.log)
+  }
+
+  /** Copies the data of an idle, single broker. The result restarts it on that copy. */
+  snapshot(): () => Promise<void> {
+    const data = path.join(this.#folder.path, '0')
+    execFileSync('cp', ['-a', data, `${data}.saved`])
+    return async () => {
+      await this.kill(0)
+      rmSync(data, { recursive: true })
+      renameSync(`${data}.saved`, data)
+      await this.revive(0)
+    }
   }
 
   async stop(): Promise<void> {

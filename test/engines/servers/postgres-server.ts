@@ -8,6 +8,7 @@ import { isOnPath } from './is-on-path.ts'
 import { eventually, type RunAs, ServerProcess, temporaryFolder } from './server-process.ts'
 
 const readyWithinMs = waitTimeoutMs
+const initdbFlags = ['-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--locale=C.UTF-8', '--no-sync']
 const debianFolder = '/usr/lib/postgresql'
 
 /** `undefined` where a real PostgreSQL can be started. */
@@ -37,8 +38,7 @@ export class PostgresServer {
     settings: Readonly<Record<string, string>> = {},
     env: NodeJS.ProcessEnv = {},
   ): Promise<PostgresServer> {
-    const form = ['-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--locale=C.UTF-8']
-    return PostgresServer.#startOn('initdb', [...form, '--no-sync'], settings, env)
+    return PostgresServer.#startOn('initdb', initdbFlags, settings, env)
   }
 
   /** One that says everything in German. `undefined` where the system has no means for it. */
@@ -57,10 +57,55 @@ export class PostgresServer {
   }
 
   /** A hot standby of this server, which follows it. */
-  standby(): Promise<PostgresServer> {
+  standby(settings: Readonly<Record<string, string>> = {}): Promise<PostgresServer> {
     const [host, port] = this.address.split(':') as [string, string]
     const source = ['-h', host, '-p', port, '-U', 'postgres', '--checkpoint=fast', '--no-sync']
-    return PostgresServer.#startOn('pg_basebackup', [...source, '--write-recovery-conf'])
+    return PostgresServer.#startOn('pg_basebackup', [...source, '--write-recovery-conf'], settings)
+  }
+
+  /** Shuts this server down, and runs `pg_upgrade` into a new one with the programs in `binaries`. */
+  async upgrade(binaries: string): Promise<PostgresServer> {
+    const hasChecksums = (await this.query('show data_checksums'))[0]?.['data_checksums'] === 'on'
+    const next = await PostgresServer.#startOn(
+      'initdb',
+      [...initdbFlags, hasChecksums ? '-k' : '--no-data-checksums'],
+      {},
+      {},
+      binaries,
+    )
+    const [from, to] = [await this.#shutDown(), await next.#shutDown()]
+    const [port] = (await reservePorts(1)) as [number]
+    const flags = [
+      '-b',
+      from.binaries,
+      '-d',
+      from.data,
+      '-D',
+      to.data,
+      '-U',
+      'postgres',
+      `-p${port}`,
+      `-P${port}`,
+      '--no-sync',
+    ]
+    execFileSync(path.join(binaries, 'pg_upgrade'), flags, {
+      ...runAs(path.dirname(to.data)),
+      stdio: 'pipe',
+      encoding: 'utf8',
+    })
+    await next.restart()
+    return next
+  }
+
+  async #shutDown(): Promise<Record<'data' | 'binaries', string>> {
+    const [folders] = await this.query(
+      `select current_setting('data_directory') as data, setting as binaries from pg_config where name = 'BINDIR'`,
+    )
+    signal(this.pid as number, 'SIGINT')
+    await eventually('PostgreSQL shuts down', readyWithinMs, async () => {
+      if (this.#process.isRunning) throw new Error('not yet')
+    })
+    return folders as Record<'data' | 'binaries', string>
   }
 
   /** On data that `program` makes. */
@@ -69,11 +114,11 @@ export class PostgresServer {
     args: readonly string[],
     settings: Readonly<Record<string, string>> = {},
     env: NodeJS.ProcessEnv = {},
+    binaries = binaryFolder() as string,
   ): Promise<PostgresServer> {
     const folder = temporaryFolder('postgres')
     const [port] = (await reservePorts(1)) as [number]
     const as = { ...runAs(folder.path), env: { ...process.env, ...env } }
-    const binaries = binaryFolder() as string
     const data = path.join(folder.path, 'data')
     execFileSync(path.join(binaries, program), ['-D', data, ...args], { ...as, stdio: 'pipe' })
     const all = {

@@ -13,6 +13,7 @@ import { connectHome } from '../homes/locator.ts'
 import { type HomesRequest, setHomes } from '../homes/set-homes.ts'
 import { assertGuarantees, type Guarantee, guarantees } from '../../../core/block/guarantees.ts'
 import { actorRequirements } from '../actor-service.ts'
+import { adoptHomes } from '../homes/adopt-homes.ts'
 
 interface MoveOptions extends TargetOptions {
   readonly accept?: readonly Guarantee[]
@@ -37,6 +38,20 @@ export function registerHomeCommands(actors: Command): void {
   register('drain-home', "move an actor type's partitions from these stores to its other homes").action(
     (name: string, homes: string[], options: MoveOptions) =>
       move(name, homes, (current) => current.filter((each) => !homes.includes(each)), options),
+  )
+  withTargetOptions(
+    actors
+      .command('adopt-homes')
+      .description(
+        "after a restore, make an actor type's homes belong to this main store, and to no other copy",
+      )
+      .argument('<name>', 'the name of the actor type')
+      .option('--force', 'start partitions empty if their home does not have them'),
+  ).action((name: string, options: TargetOptions & { readonly force?: boolean }) =>
+    withDesk(options, async (desk) => {
+      await adoptHomes(desk, name, options.force === true)
+      await print(options.json, { adopted: true }, `the homes of ${name} now belong to this store\n`)
+    }),
   )
 }
 

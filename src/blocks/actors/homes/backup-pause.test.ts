@@ -8,6 +8,7 @@ import { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
 import { open } from '../../althing.ts'
 import { ActorService } from '../actor-service.ts'
 import { plugin } from '../server/home-tools.ts'
+import { adoptHomes } from './adopt-homes.ts'
 import { whilePaused } from './backup-pause.ts'
 
 const ids = Array.from({ length: 8 }, (_, i) => `account-${i}`)
@@ -101,7 +102,15 @@ test('a move waits for a backup, and doctor finds a home that was restored from 
     })
     await moving
     expect(await plugin.findings(access)).toMatchObject([{ severity: 'ok' }])
-    const mixed = await openBank(world, saved.set('main', await snapshot('main')))
+    await expect(openBank(world, saved.set('main', await snapshot('main')))).rejects.toThrow('adopt-homes')
+    // As saved by 0.3.
+    for (const [name, kvs] of saved)
+      saved.set(
+        name,
+        kvs.filter(({ key }) => !key.includes('/home/pair/')),
+      )
+    const mixed = await openBank(world, saved)
+    await expect(adoptHomes(mixed.access, 'accounts', false)).rejects.toThrow('--force')
     expect(await plugin.findings(mixed.access)).toMatchObject([
       { severity: 'problem', message: expect.stringContaining('about 2 partitions') },
     ])
@@ -121,3 +130,31 @@ test('a backup fails if its pause ends early, and the overview counts the waitin
     await expect(backup).rejects.toThrow("tells to the home 'b' resumed")
     expect(await total()).toBe(0)
   }))
+
+test.each(['a backup', 'an old snapshot'])(
+  'a main store from %s is refused the live homes until it adopts them',
+  (source) =>
+    simulate(1, async (world) => {
+      const live = await openBank(world)
+      const saved = new Map<string, readonly KeyValue[]>()
+      const save = async () => void saved.set('main', await live.snapshot('main'))
+      await (source === 'a backup'
+        ? whilePaused(live.access, save)
+        : save().then(() => pause(world, 150_000)))
+      const { raw: store } = await open('memory:', { world })
+      for (const { key, value, lease } of saved.get('main') ?? [])
+        if (lease === 0) await store.txn({ then: [{ op: 'put', key, value }] })
+      const copy = { ...live.access, store }
+      const isRefused = async (access: typeof copy) =>
+        JSON.stringify(await plugin.findings(access)).includes('althing actors adopt-homes accounts')
+      expect([await isRefused(copy), await isRefused(live.access), await live.total()]).toEqual([
+        true,
+        false,
+        0,
+      ])
+      await adoptHomes(copy, 'accounts', false)
+      await pause(world, 30_000)
+      expect([await isRefused(copy), await isRefused(live.access)]).toEqual([false, true])
+      await expect(live.total()).rejects.toThrow()
+    }),
+)

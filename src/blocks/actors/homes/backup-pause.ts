@@ -2,6 +2,7 @@
 // therefore in the sender's snapshot, or recorded in the receiver's, whenever those are taken.
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { putJson, writtenAt } from '../../../core/block/key-operations.ts'
+import type { Pairing } from '../../../core/block/pairing.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import { pollUntil } from '../../../core/contracts/waiting.ts'
@@ -55,11 +56,14 @@ async function withoutTells(access: HomeAccess, work: Work): Promise<void> {
   const layouts = await readLayouts(access.store)
   const isSpread = [...layouts.values()].some(({ homes }) => homes !== undefined)
   const pauses = new Map<string, Pause>()
+  const pairings: Pairing[] = []
   try {
     // A type that is not spread can receive tells from one that is.
     for (const { keys, homes } of isSpread ? layouts.values() : [])
       for (const name of new Set(homes?.of ?? [mainHome])) {
-        const store = await new Locator(access, keys, homes).open(name)
+        const locator = new Locator(access, keys, homes)
+        const store = await locator.open(name)
+        if (name !== mainHome) pairings.push(locator.pairing(name, store))
         if (!pauses.has(name)) pauses.set(name, new Pause(store, access.world))
         pauses.get(name)?.keys.push(keys.paused)
       }
@@ -73,6 +77,8 @@ async function withoutTells(access: HomeAccess, work: Work): Promise<void> {
         )
     if (mapsOf(layouts, isSpread) !== mapsOf(await readLayouts(access.store), isSpread))
       throw refusal('unavailable', 'an actor type was added or moved during the backup; try again')
+    // The snapshots now fit only each other, on any engine.
+    await Promise.all(pairings.map((pairing) => pairing.exclude()))
   } finally {
     await Promise.all([...pauses.values()].map((pause) => pause.end()))
   }

@@ -11,7 +11,7 @@ import type { Layout } from '../actor-listing.ts'
 import { viewOf } from '../directory.ts'
 import { assertUpgraded, lockOutOldHosts } from '../legacy/lock-out.ts'
 import { type HomesRecord, type IdentityRecord, mainHome, type ReachRecord } from './home-map.ts'
-import { assertIdentity, connectHome, kvsOf } from './locator.ts'
+import { assertIdentity, connectHome, kvsOf, Locator } from './locator.ts'
 import { briefly } from './mover-link.ts'
 import type { Mover } from './mover.ts'
 
@@ -44,32 +44,39 @@ export async function enrol(
   const names = [...new Set([...before.of, ...wanted])]
   const used = [...new Set([...(before.used ?? []), ...stores.keys()])]
   const homes = await mover.save(before, { ...before, epoch: before.epoch + 1, names, used })
+  const locator = new Locator(mover.parts, keys, homes)
+  for (const [name, store] of stores) await briefly(mover, () => locator.pairing(name, store).renew())
   await untilHostsReach(mover, homes, [mainHome, ...wanted], onWait)
   return homes.isReady ? homes : await mover.save(homes, { ...homes, isReady: true })
 }
 
-async function checkedHome({ parts, keys, name: type }: Mover, layout: Layout, name: string): Promise<Store> {
+async function checkedHome({ parts, keys }: Mover, layout: Layout, name: string): Promise<Store> {
   const store = await connectHome(parts, name)
-  const [identity, kind] = await readKeys(store, [keys.identity, keys.kind])
+  const [identity] = await readKeys(store, [keys.identity])
   if (identity !== undefined || layout.homes?.of.includes(name) === true) {
     assertIdentity(identity, name, layout.homes?.id)
     return store
   }
-  const unfit = (why: string) =>
-    refusal('conflict', `the store '${name}' cannot become a home: ${why}`, { home: name })
   if (layout.homes?.used?.includes(name) === true)
-    throw unfit('another store has had this name, so choose a new one')
+    throw unfitHome(name, 'another store has had this name, so choose a new one')
+  await assertFit(parts.store, store, layout, name)
+  return store
+}
+
+function unfitHome(name: string, why: string): Error {
+  return refusal('conflict', `the store '${name}' cannot become a home: ${why}`, { home: name })
+}
+
+export async function assertFit(main: Store, store: Store, layout: Layout, name: string): Promise<void> {
+  const unfit = (why: string) => unfitHome(name, why)
+  const [kind] = await readKeys(store, [layout.keys.kind])
   if (store.capabilities.sharded === true) throw unfit('it is sharded; use replication groups as homes')
-  if (kind !== undefined) throw unfit(`it is the main store of an actor type named '${type}'`)
+  if (kind !== undefined) throw unfit(`it is the main store of an actor type named '${layout.keys.name}'`)
   for (const prefix of layout.parts.map((part) => `${layout.prefix}${part}/`))
     if (await hasKeys(store, prefixRange(byteStringFromText(prefix))))
       throw unfit(`it already has keys under '${prefix}'`)
-  const [has, needs] = [
-    limitsOf(store.capabilities).valueBytesMax,
-    limitsOf(parts.store.capabilities).valueBytesMax,
-  ]
+  const [has, needs] = [limitsOf(store.capabilities).valueBytesMax, limitsOf(main.capabilities).valueBytesMax]
   if (has < needs) throw unfit(`its values are limited to ${has} bytes, and the main store's to ${needs}`)
-  return store
 }
 
 /** Makes the main store the first home. */

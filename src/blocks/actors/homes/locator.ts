@@ -1,6 +1,7 @@
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
 import { isAbsent, isPresent } from '../../../core/block/key-operations.ts'
 import type { Desk } from '../../../core/block/operation.ts'
+import { Pairing, sideInStore } from '../../../core/block/pairing.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type {
   CallOptions,
@@ -78,6 +79,18 @@ export class Locator {
     return opening
   }
 
+  pairing(name: string, home: Store): Pairing {
+    const { store, world } = this.#access
+    const key = this.keys.pair(name)
+    return new Pairing({
+      world,
+      store: sideInStore(store, key),
+      part: sideInStore(home, key),
+      title: `the home '${name}'`,
+      remedy: `Check its URL. If no other copy of either store is in use, run \`althing actors adopt-homes ${this.keys.name}\``,
+    })
+  }
+
   async locate(partition: number): Promise<Location> {
     if (this.homes === undefined) return { store: this.#access.store, guard: isAbsent(this.keys.homes) }
     await this.refresh(maxAgeMs)
@@ -118,6 +131,7 @@ export class Locator {
     if (name === mainHome) return store
     const [kv] = (await store.range({ key: this.keys.identity })).kvs
     assertIdentity(kv, name, this.homes?.id)
+    await this.pairing(name, store).check()
     return store
   }
 }
@@ -134,7 +148,11 @@ export function assertIdentity(kv: KeyValue | undefined, name: string, id: strin
   if (found?.name === name && found.id === id) return
   const other = found?.id === id ? `the home '${found?.name}'` : 'a home of another main store'
   const what = found === undefined ? "a store without this home's data" : other
-  throw refusal('conflict', `the URL of the home '${name}' leads to ${what}; check the URL`, { home: name })
+  const remedy =
+    found === undefined ? '. If that data is lost, run `althing actors adopt-homes` with --force' : ''
+  throw refusal('conflict', `the URL of the home '${name}' leads to ${what}; check the URL${remedy}`, {
+    home: name,
+  })
 }
 
 /** Whether the guard of a {@link Location} holds, given its key. */

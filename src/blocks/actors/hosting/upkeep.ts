@@ -1,4 +1,5 @@
 import { putJson } from '../../../core/block/key-operations.ts'
+import { generationMs } from '../../../core/block/pairing.ts'
 import { untilTickMs } from '../../../core/contracts/beat.ts'
 import type { FiguresRecord } from '../actor-keys.ts'
 import { receiptStepMs } from '../receipts/receipts.ts'
@@ -20,6 +21,8 @@ export function startUpkeep(silo: Silo): void {
     silo.attempts.tick()
   })
   void every(silo, receiptStepMs, () => silo.writer.ageReceipts(), false)
+  // The margin makes a new generation due at every second check.
+  void every(silo, generationMs / 2 + 500, () => silo.homes.checkPairings())
   publishFigures(silo)
 }
 

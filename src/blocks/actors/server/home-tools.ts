@@ -1,7 +1,5 @@
-import { prefixRange } from '../../../core/base/bytes.ts'
 import { counted } from '../../../core/base/counted.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
-import { readWholeRange } from '../../../core/block/range-pages.ts'
 import { asAlthingError } from '../../../core/contracts/errors.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import { type Finding, ok, problem, warning } from '../../../server/diagnosis/finding.ts'
@@ -9,8 +7,9 @@ import type { Home, HomesPlugin } from '../../../server/homes/homes-plugin.ts'
 import { withLayout } from '../actor-listing.ts'
 import { readLayouts } from '../actor-overview.ts'
 import { HomeStores, urlInEnvironment } from '../../../engines/open/home-stores.ts'
+import { compareFences } from '../homes/adopt-homes.ts'
 import { whilePaused } from '../homes/backup-pause.ts'
-import { type HomesRecord, type IdentityRecord, mainHome } from '../homes/home-map.ts'
+import { type IdentityRecord, mainHome } from '../homes/home-map.ts'
 import type { HomeAccess, Locator } from '../homes/locator.ts'
 
 export const plugin: HomesPlugin = {
@@ -62,17 +61,10 @@ async function findings(access: HomeAccess): Promise<Finding[]> {
 
 /** Compares the partitions that a home serves with those that the directory assigns to it. */
 async function examine(locator: Locator, type: string, home: string): Promise<Finding> {
-  const { keys } = locator
-  const { of, move } = locator.homes as HomesRecord
   const [title, about] = [titleOf(home, type), { subject: `${type}/${home}` }]
   try {
-    const { kvs } = await readWholeRange(await locator.open(home), prefixRange(`${keys.root}fence/`))
-    const fences = new Set(kvs.map(({ key }) => key))
-    const wrong = [...of.keys()].filter(
-      (each) =>
-        move?.partitions.includes(each) !== true && fences.has(keys.fence(each)) !== (of[each] === home),
-    )
-    if (wrong.length === 0) return ok('store', `${title} serves ${counted(fences.size, 'partition')}`, about)
+    const { served, wrong } = await compareFences(locator, await locator.open(home), home)
+    if (wrong.length === 0) return ok('store', `${title} serves ${counted(served, 'partition')}`, about)
     const message = `${title} disagrees with the main store about ${counted(wrong.length, 'partition')}`
     return problem('store', message, 'restore the main store and all homes from the same backup', about)
   } catch (error) {

@@ -1,5 +1,6 @@
 import { errorText } from '../../../core/base/error-text.ts'
 import { putJson } from '../../../core/block/key-operations.ts'
+import { isAlthingError } from '../../../core/contracts/errors.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import type { View } from '../directory.ts'
 import { mainHome, type ReachRecord } from '../homes/home-map.ts'
@@ -52,6 +53,27 @@ export class HostHomes {
     if (this.#isMoveOrphaned && !this.#isRepairing) void this.#repair()
   }
 
+  /** Ends the silo if a home has been restored, or adopted by another store. The next silo is then refused it. */
+  checkPairings(): void {
+    for (const name of this.locator.homes?.names ?? [])
+      if (this.#reach[name] === true) void this.#checkPairing(name)
+  }
+
+  async #checkPairing(name: string): Promise<void> {
+    if (name === mainHome) return
+    const { view, id } = this.#silo
+    try {
+      const pairing = this.locator.pairing(name, await this.locator.open(name))
+      // A backup holds the lock of moves, and its snapshots must have one generation.
+      await (view.hosts[0]?.id === id && view.hasMover !== true ? pairing.renew() : pairing.check())
+    } catch (error) {
+      void this.#silo.report('could not confirm that a home of actors belongs to this store', error, {
+        home: name,
+      })
+      if (isAlthingError(error, 'conflict')) this.#silo.end(error)
+    }
+  }
+
   get #isMoveOrphaned(): boolean {
     const { view, signal } = this.#silo
     return view.homes?.move !== undefined && view.hasMover !== true && !signal.aborted
@@ -63,6 +85,7 @@ export class HostHomes {
     while (!signal.aborted && (name === mainHome || this.locator.homes?.names.includes(name) === true)) {
       try {
         await this.locator.open(name)
+        await this.#checkPairing(name)
         await this.#silo.until(() => this.unfencedCount === 0)
         return await this.#report(name, true)
       } catch (error) {

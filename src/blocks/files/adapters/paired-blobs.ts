@@ -45,7 +45,14 @@ export async function openPairedBlobs(
   const place = typeof given === 'object' && given !== null ? given : { url: given }
   assertKnownOptions(place, ['url', ...logins])
   const { url, ...security } = place
-  return await blobsAt('blobs', url, { ...security, world, timeout, awaitStore })
+  const paired = await blobsAt('blobs', url, { ...security, world, timeout, awaitStore })
+  if (url === 'memory:') return paired
+  // Servers and folders have aliases. Only another bucket or prefix is surely another place.
+  const name = /^s3:[^?]*[^?/]/.exec(url)?.[0] ?? ''
+  return {
+    openBlobs: async () => Object.assign(await paired.openBlobs(), { place: name }),
+    close: () => paired.close(),
+  }
 }
 
 /** One client, which closes its place with it. */

@@ -4,7 +4,7 @@ import { invalidArgument, isAlthingError, refusal, ifError } from '../../../core
 import type { Desk } from '../../../core/block/operation.ts'
 import { operations } from '../file-operations.ts'
 import type { FileService } from '../file-service.ts'
-import { existingEntry, withFiles } from '../operating/file-desk.ts'
+import { adoptBlobs, existingEntry, withFiles } from '../operating/file-desk.ts'
 import { formatCheck, formatStorage, formatUsage } from '../operating/format-files.ts'
 import { type DeskOptions, withDesk } from '../../../cli/command-desk.ts'
 import { addCommand } from '../../../cli/command-form.ts'
@@ -25,6 +25,15 @@ export function registerFileCommands(parent: Command): void {
   registerReports(parent)
   for (const name of ['stat', 'quota', 'collect', 'scrub', 'configure'] as const)
     registerOperation(parent, name, operations[name]).registeredArguments[0]?.argParser(storePath)
+  addCommand(parent, 'adopt', {
+    about: 'after a restore, let this store collect garbage in its blob storage, and no other copy',
+    takes: {},
+    run: (options) =>
+      withDesk(options, async (desk) => {
+        await adoptBlobs(desk)
+        await print(options.json, { adopted: true }, 'the blobs now belong to this store\n')
+      }),
+  })
   for (const command of parent.commands)
     command.option(
       '--blobs <url>',

@@ -1,7 +1,10 @@
 import type { Blobs } from '../../../core/contracts/blobs.ts'
+import { textFromBytes } from '../../../core/base/bytes.ts'
 import type { BlockAdmin } from '../../../core/contracts/block-admin.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { Desk } from '../../../core/block/operation.ts'
+import { blobPairing } from '../blob-pairing.ts'
+import { fileKeys } from '../file-keys.ts'
 import { FileService } from '../file-service.ts'
 import type { EntryInfo, FileCallOptions } from '../file-types.ts'
 
@@ -32,6 +35,17 @@ export async function withBlobs<T>(
   } finally {
     await blobs?.close()
   }
+}
+
+export function adoptBlobs(desk: Desk): Promise<void> {
+  return withBlobs(desk, async (blobs) => {
+    const [identity] = (await desk.store.range({ key: fileKeys.identity })).kvs
+    if (identity === undefined) throw refusal('not-found', 'this store has no files')
+    const pairing = blobs && blobPairing(desk.store, desk.world, blobs, textFromBytes(identity.value))
+    if (pairing === undefined)
+      throw refusal('invalid-argument', 'name the blob storage with --blobs or ALTHING_BLOBS_URL')
+    await pairing.adopt()
+  })
 }
 
 export function withBlockAdmin<T>(desk: Desk, work: (admin: BlockAdmin) => Promise<T>): Promise<T> {

@@ -15,6 +15,7 @@ import { refusal } from '../../../core/contracts/errors.ts'
 import type { CallOptions, KeyValue, Store } from '../../../core/contracts/store.ts'
 import { recordIn } from '../../../core/block/key-operations.ts'
 import { byCreation, readWholeRange } from '../../../core/block/range-pages.ts'
+import type { Anchor } from '../../topics/anchor.ts'
 import type { OperatorShape } from '../graph.ts'
 import type { RunInfo } from '../state/run-format.ts'
 import { instancesMax } from '../stream-options.ts'
@@ -50,6 +51,7 @@ export interface JobRecord {
 
 export interface InputCheckpoint {
   readonly offset: number
+  readonly anchor?: Anchor | undefined
   /** One for a topic of the user; otherwise one for each instance that sends. */
   readonly watermarksMs: readonly number[]
   /** From each instance that sends. */
@@ -65,6 +67,8 @@ export interface InputCheckpoint {
 
 /** All that an instance needs to go on. It is committed together with what the instance has published. */
 export interface Checkpoint {
+  /** The number of the last Kafka transaction that it covers. */
+  readonly transaction?: number | undefined
   readonly inputs: readonly InputCheckpoint[]
   readonly watermarkMs: number
   readonly latestMs: number

@@ -10,6 +10,7 @@
  * read again.
  */
 import { putJson, writtenAt } from '../../../core/block/key-operations.ts'
+import { diverged } from '../../../core/block/pairing.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { Log, NativeTransactions, NativeWriter } from '../../../core/contracts/log.ts'
 import type { Changes } from '../../topics/transaction-draft.ts'
@@ -33,6 +34,7 @@ export interface CommitParts extends Pick<JobParts, 'store' | 'world' | 'topics'
   /** The revisions of its owner key and of the job's record. */
   readonly token: number
   readonly jobRevision: number
+  readonly lease: { readonly id: number }
 }
 
 /** Kafka forgets an offset after a week by default. */
@@ -67,7 +69,9 @@ export class Commits {
         'missing-guarantee',
         `the stream job '${keys.name}' stopped during a commit, and Kafka no longer knows its outcome; to continue, possibly repeating that commit's results, run it once with delivery: 'at-least-once'`,
       )
-    await this.#save(committed === prepared.number ? prepared.checkpoint : before)
+    await this.#save(
+      committed === prepared.number ? { ...prepared.checkpoint, transaction: committed } : before,
+    )
     return this.#saved
   }
 
@@ -94,7 +98,12 @@ export class Commits {
     if (this.#native === undefined)
       for (const { records, ...to } of batches) await log.append(to, { records })
     else if (batches.length > 0) await this.#inTransaction(this.#native, batches, checkpoint)
-    await this.#save(checkpoint)
+    const transaction = batches.length > 0 ? this.#number : this.#saved.transaction
+    await this.#save(
+      this.#parts.settings.mayRepeat || this.#native === undefined
+        ? checkpoint
+        : { ...checkpoint, transaction },
+    )
   }
 
   /** Waits for the abort of a failed transaction. Never rejects. */
@@ -103,9 +112,13 @@ export class Commits {
   }
 
   async #inTransaction(native: NativeTransactions, batches: Changes['appends'], checkpoint: Checkpoint) {
-    const { world, log } = this.#parts
+    const { world, log, keys, settings } = this.#parts
     // Opened before the store confirms the ownership: a former owner that opens a writer later gets no further.
     const writer = this.#writer ?? (await this.#open(native))
+    if (this.#number > (this.#saved.transaction ?? Infinity) && !settings.mayRepeat)
+      throw diverged(
+        `Kafka has later results of the stream job '${keys.name}' than its checkpoint, so the store was rewound or cloned. To repeat those results, run the job once with delivery: 'at-least-once'; to start over, run \`althing streams remove ${keys.name}\``,
+      )
     const decide = (appends: Changes['appends'], number: number): Promise<void> =>
       writer.commit(appends, number, { timeoutMs: log.shared?.appendTimeoutMs }).catch(asFenced)
     // With a fresh number in Kafka, "none" cannot mean "not committed". A former owner may do this too: it is the number that it has read.
@@ -136,9 +149,14 @@ export class Commits {
   }
 
   #saving(checkpoint: Checkpoint, operations: Changes['then'] = []): Omit<Changes, 'appends'> {
-    const { keys, id, token, jobRevision } = this.#parts
+    const { keys, id, token, jobRevision, lease } = this.#parts
     return {
-      compare: [writtenAt(keys.owner(id), token), writtenAt(keys.job, jobRevision)],
+      // PostgreSQL renumbers its leases when a failover may have lost the messages that this instance has read.
+      compare: [
+        writtenAt(keys.owner(id), token),
+        { target: 'lease', key: keys.owner(id), op: '=', value: lease.id },
+        writtenAt(keys.job, jobRevision),
+      ],
       then: [putJson(keys.checkpoint(id), checkpoint), ...operations],
     }
   }

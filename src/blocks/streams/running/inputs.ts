@@ -1,4 +1,5 @@
 import type { Log, Partition } from '../../../core/contracts/log.ts'
+import { diverged } from '../../../core/block/pairing.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { bytesCodec } from '../../../core/store/codecs.ts'
@@ -15,6 +16,7 @@ export interface InputParts {
   readonly log: Log
   readonly of: Partition
   readonly saved: InputCheckpoint
+  readonly mayRepeat: boolean
   /** There may be something to take, or its progress has changed. */
   onChange(this: void): void
 }
@@ -80,7 +82,8 @@ export class ShuffleInput implements Input {
   /** Nobody needs what a checkpoint covers. */
   async tend(): Promise<void> {
     const { world, log, of } = this.#parts
-    const offset = this.#committedOffset
+    if (!this.#reader.isChecked) return
+    const offset = Math.min(this.#committedOffset, this.#reader.position)
     if (offset === this.#trimmedOffset || world.clock.monotonicMs() < this.#trimAtMs) return
     this.#trimAtMs = world.clock.monotonicMs() + trimEveryMs
     await log.trim(of, offset).then(
@@ -92,6 +95,7 @@ export class ShuffleInput implements Input {
   checkpoint(): InputCheckpoint {
     return {
       offset: this.#reader.position,
+      anchor: this.#reader.anchor,
       ...savedProgress(this.progress),
       receivedBytes: [...this.#receivedBytes],
     }
@@ -118,9 +122,20 @@ export function savedProgress(
 export function readerOf<Data>(
   parts: InputParts & Pick<ReaderParts<Data>, 'format' | 'until' | 'onCaughtUp'>,
 ): PartitionReader<Data> {
+  const { world, log, of, saved, mayRepeat } = parts
   return new PartitionReader({
     ...parts,
-    offset: parts.saved.offset,
+    offset: saved.offset,
+    anchor: saved.anchor,
+    onDiverged({ offset }) {
+      const problem = `partition ${of.partition} of '${of.topic}' has lost messages that a stream job has counted`
+      if (!mayRepeat && (log.place !== undefined || saved.anchor === undefined))
+        throw diverged(
+          `${problem}. To keep its state and go on at offset ${offset}, run it once with delivery: 'at-least-once'; to start over, run \`althing streams remove\``,
+          of,
+        )
+      world.logger.log('warn', `${problem}; resuming at the first newer message`, { ...of, offset })
+    },
     partitions: sharing,
     unreadable: 'fail',
   })

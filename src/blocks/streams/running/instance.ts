@@ -320,7 +320,12 @@ export class Instance {
     const { partition } = id
     const { job, keys } = view()
     const saved = checkpoint.inputs[i] as Checkpoint['inputs'][number]
-    const parts = { ...this.#parts, saved, onChange: () => this.wake() }
+    const parts = {
+      ...this.#parts,
+      saved,
+      onChange: () => this.wake(),
+      mayRepeat: this.#parts.settings.mayRepeat,
+    }
     const direct = stage.inputs[i]
     if (direct === undefined)
       return new ShuffleInput({

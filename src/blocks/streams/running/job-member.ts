@@ -216,5 +216,6 @@ export class JobMember {
 }
 
 function mayPass(error: unknown): boolean {
-  return isOutage(error) || isAlthingError(error, 'stale-token') || isAlthingError(error, 'lease-not-found')
+  const codes = ['stale-token', 'lease-not-found', 'future-revision'] as const
+  return isOutage(error) || codes.some((code) => isAlthingError(error, code))
 }

@@ -82,7 +82,7 @@ export class SourceInput implements Input {
         return { data: new Undecoded(bytes, error) }
       }
     }
-    const store = { store: parts.store, world, log: parts.log, of: parts.of }
+    const store = { store: parts.store, world, log: parts.log, of: parts.of, mayRepeat: parts.mayRepeat }
     this.#reader = readerOf({
       ...store,
       saved,
@@ -137,9 +137,10 @@ export class SourceInput implements Input {
     const { watermarkMs, wrongSinceMs, futureMs } = this.#time
     const { progressMs } = savedProgress(this.progress)
     const { loadUntil } = this.#parts.saved
-    const { position: offset } = this.#reader
+    const { position: offset, anchor } = this.#reader
     return {
       offset,
+      anchor,
       watermarksMs: [watermarkMs],
       progressMs,
       receivedBytes: [],

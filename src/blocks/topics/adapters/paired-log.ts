@@ -47,6 +47,19 @@ export async function openPairedLog(
   const { url, ...security } = place
   const options = { ...security, world, timeout, awaitStore }
   if (typeof url !== 'string') throw invalidArgument('log', url, form)
+  const paired = await logAt(url, options)
+  const name = url
+    .replace(/^\w+:\/\/([^?]*@)?|\?.*/g, '')
+    .split(',')
+    .sort()
+    .join()
+  return {
+    openLog: async () => Object.assign(await paired.openLog(), { place: name }),
+    close: () => paired.close(),
+  }
+}
+
+async function logAt(url: string, options: EngineOptions): Promise<PairedLog> {
   if (isKafkaUrl(url) && simulatedPlaceOf(options) === undefined) return await pairKafka(url, options)
   if (!/^(althing|kafkas?|nats|rediss?|valkeys?):/.test(url))
     throw invalidArgument('log', withoutCredentials(url), form)

@@ -9,6 +9,7 @@ import { abortedError, pause, pollUntil } from '../../../core/contracts/waiting.
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import { isAbsent, putJson, readKeys, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
 import { checkedName, leaseTtlMs } from '../../../core/block/names.ts'
+import { diverged } from '../../../core/block/pairing.ts'
 import { Runner, type Subject } from '../runner.ts'
 import type { TopicAccess } from '../topic-access.ts'
 import { readGroup } from '../group-view.ts'
@@ -17,6 +18,7 @@ import { GroupKeys } from '../topic-keys.ts'
 import { callOptionNames } from '../topic-options.ts'
 import type { TopicTransaction } from '../transaction-draft.ts'
 import type { Append, EventCodec, EventTypes, StreamEvent } from './event-types.ts'
+import { OrphanFilter } from './orphans.ts'
 import { ProjectionKeys } from './read-model.ts'
 import type { Streams } from './streams.ts'
 
@@ -148,12 +150,14 @@ export class Projection<Types extends EventTypes = EventTypes> {
     const { live } = this.#keys
     await access.store.txn({ compare: [isAbsent(live)], then: [putJson(live, this.version)] }, { signal })
     const consumer = topic.consume(this.group, { ttl, signal, commitEvery: '50ms' })
+    const orphans = new OrphanFilter(this.#parts.streams, access, this.#parts.prefix)
     const over = new AbortController()
     void this.#sweep(over.signal)
     try {
       for await (const { messages, lost } of consumer.batches()) {
         const events: StreamEvent<Types>[] = []
-        for (const { data } of messages) for (const event of await codec.decode(data, 0)) events.push(event)
+        for (const { data } of await orphans.filter(messages, { signal }))
+          for (const event of await codec.decode(data, 0)) events.push(event)
         await withAnySignal([signal, lost], async (either) => {
           for (let at = 0; at < events.length; at += eventsPerTransaction)
             await this.#commit(events.slice(at, at + eventsPerTransaction), either, subject)
@@ -195,7 +199,11 @@ export class Projection<Types extends EventTypes = EventTypes> {
     await Promise.all(events.map((event) => tx.get(positionOf(event))))
     for (const event of events) {
       const position = (await tx.get<number>(positionOf(event))) ?? 0
-      if (event.version <= position) continue
+      if (event.version <= position) {
+        // A stream that began again repeats its first version.
+        if (event.version === 1) await this.#assertNotAhead(event.stream, position, signal)
+        continue
+      }
       if (event.version > position + 1) throw missingEvent(event.stream, position + 1)
       try {
         await this.#options.apply(event, state)
@@ -205,6 +213,15 @@ export class Projection<Types extends EventTypes = EventTypes> {
       }
       tx.put(positionOf(event), event.version)
     }
+  }
+
+  async #assertNotAhead(stream: string, position: number, signal: AbortSignal): Promise<void> {
+    const { version } = await this.#parts.streams.head(stream, { signal })
+    if (version === 0 || version >= position) return
+    throw diverged(
+      `projection '${this.name}' has applied events of stream ${stream} that the store has lost. Rebuild it under a new version`,
+      { stream, version },
+    )
   }
 
   /** Publishes the appends of writers that died: those that were there at the last look too. */

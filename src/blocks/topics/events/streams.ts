@@ -192,7 +192,7 @@ export class Streams {
       const repeated = mayBeRepeat ? await this.versionOf(id, head, call).catch(unchanged) : undefined
       if (repeated !== undefined) return repeated
       if (head.version !== expected) {
-        const made = await this.#appendAfter(head, expected, call).catch(unchanged)
+        const made = await this.appendAfter(head, expected, call).catch(unchanged)
         if (made?.id === id && made.version === append.version) return lastVersionOf(made)
         throw wrongVersion(stream, expected, head.version)
       }
@@ -221,15 +221,20 @@ export class Streams {
 
   /** The appends that hold events above version `after`, oldest first. Reads no message of another stream. */
   async *appendsAfter(head: Head, after: number, call: CallOptions): AsyncGenerator<Append> {
-    const published = (head.pending?.version ?? head.version + 1) - 1
-    const blocks = published > after ? [head.block] : []
-    for (let first = blocks[0]?.[0]; first !== undefined && first[0] > after + 1; first = blocks[0]?.[0])
-      blocks.unshift((await this.#fetch(head, [first], call))[0]?.before ?? [])
-    for (const block of blocks) {
+    for (const block of await this.blocksAfter(head, after, call)) {
       const wanted = block.filter((_, i) => (block[i + 1]?.[0] ?? Infinity) > after + 1)
       yield* await this.#fetch(head, wanted, call)
     }
     if (head.pending !== undefined && head.version > after) yield head.pending
+  }
+
+  /** The blocks of links that lead to the published events above version `after`, oldest first. */
+  async blocksAfter(head: Head, after: number, call: CallOptions): Promise<(readonly Link[])[]> {
+    const published = (head.pending?.version ?? head.version + 1) - 1
+    const blocks = published > after ? [head.block] : []
+    for (let first = blocks[0]?.[0]; first !== undefined && first[0] > after + 1; first = blocks[0]?.[0])
+      blocks.unshift((await this.#fetch(head, [first], call))[0]?.before ?? [])
+    return blocks
   }
 
   /** The appends that are not in the topic yet, and the store's revision. */
@@ -258,7 +263,7 @@ export class Streams {
     return head!
   }
 
-  async #appendAfter(head: Head, version: number, call: CallOptions): Promise<Append | undefined> {
+  async appendAfter(head: Head, version: number, call: CallOptions): Promise<Append | undefined> {
     for await (const append of this.appendsAfter(head, version, call)) return append
     return undefined
   }

@@ -21,6 +21,7 @@ import { failureText } from '../../../core/base/failure-text.ts'
 import { withinTime } from '../within-time.ts'
 import { isBrokerOutage } from './broker-outage.ts'
 import { type OutboxOwners, tagColumn, withoutTags } from './outbox-owners.ts'
+import { catchUpSequence } from './outbox-sequence.ts'
 import { neverMs, type SqlTable } from './sql-table.ts'
 
 export interface OutboxMessage {
@@ -104,6 +105,7 @@ export class Relay<Connection> {
     ended.addEventListener('abort', () => over.abort(), { once: true })
     try {
       await this.#owners.register(ended)
+      await catchUpSequence(table)
       while (!ended.aborted) {
         const isOwn = withoutTags(this.#owners.skipped)
         const due = `select seq, lane, message, failures, ${tagColumn} as tag from TABLE where ${isOwn} and lane not in (select lane from TABLE where due_ms > ? and ${isOwn} and ${this.#owners.blocking}) order by seq limit ${batchMax}`

@@ -4,6 +4,29 @@ const ownClient = `'00000000-0000-0000-0000-000000000000'`
 /** More than a failover is expected to lose, as with etcd's `--bump-revision`. */
 const bump = 1_000_000_000
 
+/** A dump may predate some failovers, and be restored twice. So its step is larger, and grows with its age. */
+const bumpOfCopy = (schema: string): string =>
+  `${20 * bump} + 50000 * greatest(0, date_part('epoch', now() - greatest((select max(at) from ${schema}.marks), (v_known.reply->>'since')::timestamptz)))::bigint`
+
+/** Dumps and logical replication give a table a new OID. Standbys, `vacuum full` and `pg_upgrade` keep it. */
+export const tableOid = (schema: string): string => `'${schema}.sessions'::regclass::oid`
+
+/** Sets `v_origin` and `v_is_copy`. An OID can recur in another database or cluster, whose ids only `pg_upgrade` may change. */
+const compareOrigin = (schema: string): string => `
+    v_origin := jsonb_strip_nulls(jsonb_build_object(
+      'table', ${tableOid(schema)}, 'database', v_database,
+      'system', v_system, 'major', current_setting('server_version_num')::int / 10000));
+    v_is_moved := (((v_known.reply->'origin') || v_origin) @> (v_known.reply->'origin')) is false;
+    v_is_copy := v_is_moved and (v_origin->'table' <> v_known.reply#>'{origin,table}' or v_origin->'major' = v_known.reply#>'{origin,major}');
+    -- A role that cannot see some of the ids keeps them.
+    if not v_is_moved then v_origin := coalesce(v_known.reply->'origin', '{}') || v_origin; end if;`
+
+export const incarnationQuery = (schema: string): string =>
+  `select reply->>'copy' as copy, reply ?| '{copy,lostBefore}' as "mayHaveLostWrites" from ${schema}.sessions where client = ${ownClient}`
+
+const unlessHidden =
+  'exception when insufficient_privilege or feature_not_supported or undefined_function or object_not_in_prerequisite_state or internal_error then null;'
+
 export const currentTimeline = 'left(pg_walfile_name(pg_current_wal_lsn()), 8)'
 
 /** A standby has each commit before it is acknowledged. Commands overrule `synchronous_commit = off`. */
@@ -14,7 +37,7 @@ export const lostBefore = (schema: string): string =>
   `(select (reply->>'lostBefore')::bigint from ${schema}.sessions where client = ${ownClient})`
 
 /**
- * Moves the store to the server's timeline, once for all clients. Counters always skip ahead. Writes count as lost unless replication was synchronous,
+ * Moves the store to the server's timeline, or into a copy of its tables, once for all clients. Counters always skip ahead. Writes count as lost unless replication was synchronous,
  * and also if the server lacks the revision that this client has `seen`. Sets `althing.timeline` for the transaction, if the server reveals it.
  */
 export const adoptTimeline = (schema: string, seen: number): string => `do $$
@@ -24,29 +47,41 @@ declare
   v_meta ${schema}.meta;
   v_is_new boolean;
   v_is_lost boolean;
+  v_is_moved boolean;
+  v_is_copy boolean;
+  v_system text;
+  v_database oid;
+  v_origin jsonb;
   v_step bigint;
   v_shift bigint;
 begin
   if pg_is_in_recovery() then raise read_only_sql_transaction using message = 'this server is a standby: connect to the primary'; end if;
   begin
     v_timeline := ('x' || set_config('althing.timeline', ${currentTimeline}, true))::bit(32)::bigint;
-  exception when insufficient_privilege or feature_not_supported or undefined_function or object_not_in_prerequisite_state or internal_error then null;
+  ${unlessHidden}
   end;
+  begin v_database := (select oid from pg_database where datname = current_database()); ${unlessHidden} end;
+  begin v_system := (pg_control_system()).system_identifier; ${unlessHidden} end;
   if current_setting('transaction_read_only') = 'on' or not has_table_privilege('${schema}.meta', 'update') then return; end if;
-  insert into ${schema}.sessions values (${ownClient}, v_timeline, '{"isSynchronous": false}', 'infinity') on conflict do nothing;
+  -- This fails until a restore has built the primary key, which comes after all rows.
+  insert into ${schema}.sessions values (${ownClient}, v_timeline, '{"isSynchronous": false}', 'infinity') on conflict (client) do nothing;
   -- The usual case takes no lock.
   for v_pass in 1 .. 2 loop
     if v_pass = 2 then perform from ${schema}.meta for update; end if;
     select * into v_meta from ${schema}.meta;
-    select * into v_known from ${schema}.sessions where client = ${ownClient};
+    select * into v_known from ${schema}.sessions where client = ${ownClient};${compareOrigin(schema)}
     v_is_new := v_timeline <> v_known.sequence and least(v_timeline, v_known.sequence) > 0;
     v_is_lost := (v_is_new and v_known.reply->'isSynchronous' = 'false' or ${seen} > v_meta.revision
       or ${seen}::bigint <@ (v_known.reply->>'skipped')::int8range) is true;
-    exit when not (v_is_new or v_is_lost);
+    exit when not (v_is_new or v_is_lost or v_is_copy);
   end loop;
-  if v_is_new or v_is_lost then
+  if v_is_new or v_is_lost or v_is_copy then
     -- The bumps of the timelines in between may be lost too.
     v_step := ${bump} * greatest(1, case when v_is_new then v_timeline - v_known.sequence end) + greatest(0, ${seen} - v_meta.revision);
+    if v_is_copy then
+      v_step := v_step + ${bumpOfCopy(schema)};
+      update ${schema}.sessions set reply = reply || jsonb_build_object('copy', gen_random_uuid()) where client = ${ownClient};
+    end if;
     update ${schema}.meta set revision = revision + v_step, next_lease = next_lease + v_step;
     update ${schema}.sessions set reply = reply || case when v_is_lost
       then jsonb_build_object('skipped', null, 'lostBefore', v_meta.revision + v_step)
@@ -55,8 +90,8 @@ begin
   end if;
   if v_is_lost then ${disownLeases(schema)} end if;
   v_timeline := coalesce(nullif(v_timeline, 0), v_known.sequence);
-  update ${schema}.sessions set sequence = v_timeline, reply = reply || jsonb_build_object('isSynchronous', ${isSynchronous})
-    where client = ${ownClient} and (sequence <> v_timeline or reply->'isSynchronous' <> to_jsonb(${isSynchronous}));
+  update ${schema}.sessions set sequence = v_timeline, reply = reply || jsonb_build_object('isSynchronous', ${isSynchronous}, 'origin', v_origin, 'since', now())
+    where client = ${ownClient} and (sequence <> v_timeline or reply->'isSynchronous' <> to_jsonb(${isSynchronous}) or reply->'origin' is distinct from v_origin);
   -- A missing standby must not block readers. The next write waits for this one too.
   perform set_config('synchronous_commit', 'local', true);
 end $$`
@@ -73,11 +108,12 @@ const disownLeases = (schema: string): string => `
 const bumpQueues = (schema: string): string => `
     if has_table_privilege(to_regclass('${schema}.job_queues'), 'update') then
       perform set_config('search_path', '${schema}, pg_temp', true);
-      perform pg_advisory_xact_lock(queue_lock(name)) from job_queues where not v_is_new order by name;
+      perform pg_advisory_xact_lock(queue_lock(name)) from job_queues where not (v_is_new or v_is_copy) order by name;
       update job_store set tick = tick + v_step, token = token + v_step;
       update job_queues set tick = tick + v_step, token = token + v_step;
+      if v_is_lost or v_is_copy then update job_queues set last_number = last_number + v_step; end if;
       if v_is_lost then
-        update job_queues set last_number = last_number + v_step, events_from = events_end + 100 * v_step, events_end = events_end + 100 * v_step;
+        update job_queues set events_from = events_end + 100 * v_step, events_end = events_end + 100 * v_step;
         delete from job_events;
       end if;
     end if;`

@@ -29,7 +29,9 @@ export class AppendNotices {
   readonly #reads: WaitingReads
   readonly #listener: ServerListener
   readonly #partitions = new Map<string, { readonly listener: ServerListener; neededMs: number }>()
-  readonly #waiting = new Set<Partition & { readonly offset: number; probeAtMs: number }>()
+  readonly #waiting = new Set<
+    Partition & { readonly offset: number; readonly server: string; probeAtMs: number }
+  >()
   readonly #unannounced = new Set<string>()
   #isAnnouncing = false
   #isPolling = false
@@ -65,7 +67,8 @@ export class AppendNotices {
     look: () => Promise<ReadReply>,
   ): Promise<ReadReply> {
     const probeAtMs = this.#tables.access.world.clock.monotonicMs() + probeEveryMs
-    const waiting = { ...from, offset: request.offset, probeAtMs }
+    const { server } = this.#tables.access.connection.timeline
+    const waiting = { ...from, offset: request.offset, server, probeAtMs }
     try {
       return await this.#reads.read(keyOf(from), request, signal, async () => {
         const reply = await look()
@@ -148,7 +151,9 @@ from unnest($2::text[], $3::text[]) n(key, own)`
     const columns = (['topic', 'partition', 'offset'] as const).map((name) => asked.map((read) => read[name]))
     // After a failure all reads look for themselves, and so report it.
     const answered = new Set(await this.#tables.call<number[]>('log_poll', columns).catch(() => asked.keys()))
-    const due = reads.filter((_, i) => answered.has(i))
+    // After a failover, a partition may have the same length and other messages.
+    const { server } = this.#tables.access.connection.timeline
+    const due = reads.filter((read, i) => answered.has(i) || read.server !== server)
     const blocked = probed.filter((_, i) => !answered.has(reads.length + i))
     for (const read of [...due, ...blocked]) this.wake(read)
     return due.length > 0

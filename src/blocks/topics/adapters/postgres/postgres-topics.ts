@@ -81,6 +81,10 @@ class PostgresTopics implements LogServer {
     return this.#closing.signal
   }
 
+  continuity(): string {
+    return this.#tables.access.connection.timeline.server
+  }
+
   async create(topic: TopicSettings, call: LogCall): Promise<void> {
     await this.#tables.create()
     this.#compactsFromMs = -Infinity

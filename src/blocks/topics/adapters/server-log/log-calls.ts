@@ -56,6 +56,8 @@ export class LogCalls {
   readonly world: World
   /** Of a call that does not say how long it waits. */
   readonly timeoutMs: number
+  /** Attempts that have met an outage. */
+  outageCount = 0
   readonly #translate: Translate
   readonly #pending = new Set<() => void>()
   readonly #bursts: BurstTracker
@@ -87,6 +89,7 @@ export class LogCalls {
         } catch (cause) {
           last = translatedError(cause, this.#translate)
         }
+        if (last.retryable) this.outageCount++
         const mayRepeat = last.retryable && (kind !== 'single change' || call.outcome === 'none')
         if (mayRepeat)
           await pause(this.world, backoffMs(this.world.random, callBackoff, failures), call.signal)

@@ -20,6 +20,8 @@ import type { LogCall } from './log-calls.ts'
  *         '------ RetentionUpkeep ----------^
  */
 export interface LogServer {
+  /** See `Log.continuity`. Default: any outage may have been a failover. */
+  continuity?(): string
   readonly capabilities: LogCapabilities
   readonly native?: NativeTransactions
   readonly shared?: SharedTopics

@@ -55,6 +55,10 @@ export class ServerLog implements Log {
     this.#upkeep = server.applyRetention === undefined ? undefined : new RetentionUpkeep(calls, server)
   }
 
+  continuity(): string {
+    return this.#server.continuity?.() ?? String(this.#calls.outageCount)
+  }
+
   async create(topic: TopicSettings, options: CallOptions = {}): Promise<void> {
     const settings = checkTopic(topic, this.capabilities)
     await this.#calls.run('change', options, (call) => this.#server.create(settings, call))
@@ -92,12 +96,14 @@ export class ServerLog implements Log {
     const { offset, bytesMax, waitMs } = checkRead(request)
     const { clock } = this.#calls.world
     const endMs = clock.monotonicMs() + waitMs
+    const continuity = this.continuity()
     return await this.#calls.run('read', { ...options, waitMs }, async (call) => {
       for (;;) {
         const leftMs = Math.max(0, Math.ceil(endMs - clock.monotonicMs()))
         const look = { offset, bytesMax, waitMs: Math.min(leftMs, this.#server.lookEveryMs ?? 1_000) }
         const reply = await this.#server.read(from, look, call)
         const isBlocked = reply.highWatermark > offset && waitMs - leftMs >= blockedWaitMs
+        if (this.continuity() !== continuity) return reply
         if (reply.next > offset || isBlocked || leftMs === 0 || call.signal.aborted) return reply
       }
     })
