@@ -12,6 +12,7 @@ import { withJoinedLiterals } from './joined-literals.mjs'
 import { bundleCommand } from './key-commands.mjs'
 import { leanPackages } from './lean-packages.mjs'
 import { licencesOf } from './licences.mjs'
+import { tracerHints } from './traced-files.mjs'
 import { filesBelow, inTree, treePath } from './tree.mjs'
 
 /** Started as processes or threads, by their path. */
@@ -94,6 +95,7 @@ const finalForm = {
       chunk.code = asCommonJs(withCheapSpreads(withJoinedLiterals(chunk.code)), {
         isProgram: isProgram(chunk),
       })
+    for (const chunk of chunks) chunk.code += tracerHints(chunk.moduleIds.map(treePath), chunks)
     inlineFacades(files)
   },
 }

@@ -41,11 +41,11 @@ import { AlthingModule, Cron } from 'althing/nest'
 import { openShardedStore, ShardService } from 'althing/shards'
 import { ActorService } from 'althing/actors'
 import { aggregates, StreamService } from 'althing/streams'
-import { TransactionService } from 'althing/transactions'
+import { TransactionService, postgres } from 'althing/transactions'
 import { IdService, isUuid, openFixedSnowflake, Uuids } from 'althing/ids'
 import { createFailureDetector, Membership, openDatagramTransport } from 'althing/membership'
 import { BusService, messageType, QueueService, rabbit, TopicService } from 'althing/messaging'
-import { honoConsole, serveConsole } from 'althing/console'
+import { fetchConsole, honoConsole, serveConsole } from 'althing/console'
 import { Migration } from 'althing/migration'
 import { ResilienceService } from 'althing/resilience'
 import { HybridClock } from 'althing/protocols/clocks'
@@ -248,6 +248,9 @@ describe('an option that is `undefined` counts as not given, by', () => {
       })
       await parent.start(0, { id: 'p' })
       await parent.signal('p', 'go', 0, none('SignalOptions'))
+      expect(
+        postgres({ connect: () => expect.unreachable() }, none('SqlDatabaseOptions')).schema,
+      ).toBeUndefined()
       expect(await parent.result('p')).toBe(1)
       const party = transactions.storeParticipant({ commit: () => {} })
       await transactions.coordinator('b', { party }, none('CoordinatorOptions')).run({ party: 1 })
@@ -648,6 +651,7 @@ describe('an option that is `undefined` counts as not given, by', () => {
 test('consoles', async () => {
   await using althing = await open('memory:')
   honoConsole({ althing, authorize: () => false, ...none('ConsoleOptions'), ...none('MountConsoleOptions') })
+  fetchConsole({ ...none('FetchConsoleOptions'), althing, path: '/', authorize: () => false })
   const { url } = await serveConsole({ althing, ...none('ServeConsoleOptions'), listen: '127.0.0.1:0' })
   expect((await fetch(`${url}health`)).status).toBe(200)
 })

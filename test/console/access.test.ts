@@ -1,6 +1,6 @@
 import { request } from 'node:http'
 import { type Althing, open } from 'althing'
-import { expressConsole, honoConsole, serveConsole } from 'althing/console'
+import { expressConsole, fetchConsole, honoConsole, serveConsole } from 'althing/console'
 import { Hono } from 'hono'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { openedStoreOf, startConsole } from '../../src/server/console/store-console.ts'
@@ -109,9 +109,9 @@ describe.each(Object.entries(mountedApps))('mounted in %s', (name, start) => {
     expect(bytes.equals(Buffer.from(await (await call('GET', 'files/content/big')).arrayBuffer()))).toBe(true)
   })
 
-  test('the path without its slash redirects, and events stream', async () => {
+  test('the path without its slash leads to the page, and events stream', async () => {
     const reply = await fetch(`${app.url.slice(0, -1)}?a=1`, { headers: admin })
-    expect(reply.url).toBe(`${app.url}?a=1`)
+    expect(reply.url).toBe(`${name === 'a fetch handler' ? app.url.slice(0, -1) : app.url}?a=1`)
     const reader = (await call('GET', 'watch?key=a')).body?.getReader()
     expect(Buffer.from((await reader?.read())?.value).toString()).toContain('event: created')
     await reader?.cancel()
@@ -133,6 +133,22 @@ test('Hono serves files without a Node.js server', async () => {
   const app = new Hono().use(honoConsole({ althing, alerts: false, authorize: () => true }))
   await app.request('/api/v1/files/content/plain', { method: 'PUT', body: 'text', headers: ownPage })
   expect(await (await app.request('/api/v1/files/content/plain')).text()).toBe('text')
+})
+
+test('fetch handlers share a console, but not their authorization', async () => {
+  await using fresh = await open('memory:')
+  const { attached } = openedStoreOf({ althing: fresh }, [])
+  const before = attached.size
+  const ask = async (isAllowed: boolean, place: string) => {
+    const handle = fetchConsole({ althing: fresh, path: '/admin/', authorize: () => isAllowed })
+    return (await handle(new Request(`http://localhost${place}/health`))).status
+  }
+  expect([await ask(true, '/admin'), await ask(false, '/admin'), await ask(true, '/admins')]).toEqual([
+    200, 403, 404,
+  ])
+  expect(attached.size).toBe(before + 1)
+  expect(() => fetchConsole({ althing: fresh, path: '/admin' } as never)).toThrow('authorize')
+  expect(() => fetchConsole({ althing: fresh, path: '/admin/*', authorize: () => true })).toThrow('path')
 })
 
 test('no console is open by default', async () => {

@@ -12,6 +12,7 @@ import {
   type ConsolePermission,
   expressConsole,
   fastifyConsole,
+  fetchConsole,
   honoConsole,
   mountNestConsole,
 } from 'althing/console'
@@ -64,6 +65,11 @@ export const mountedApps = {
       await next()
     })
     const { fetch } = app.route('/admin', admin)
+    return running(serve({ fetch, hostname: '127.0.0.1', port: 0, overrideGlobalObjects: false }) as Server)
+  },
+  'a fetch handler'(options) {
+    const authorize = ({ headers }: Request) => permissionOf(headers.get('cookie') ?? '')
+    const fetch = (request: Request) => fetchConsole({ ...options, path, user, authorize })(request)
     return running(serve({ fetch, hostname: '127.0.0.1', port: 0, overrideGlobalObjects: false }) as Server)
   },
   'NestJS on Express': async (options) =>

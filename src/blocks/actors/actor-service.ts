@@ -7,7 +7,7 @@ import { handlerContext } from '../../core/block/handler-context.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { lateModule } from '../../core/base/late-module.ts'
 import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
-import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { assertKnownOptions, replaces } from '../../core/contracts/known-options.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import { currentOperation, isTraced, traceMethods } from '../../core/contracts/tracing.ts'
 import { assertGuarantees, type Requirements } from '../../core/block/guarantees.ts'
@@ -115,7 +115,7 @@ export class ActorService extends Service {
         kind,
         context: detached,
       },
-      () => this.held.delete(actors),
+      this.held,
     )
     kindsOfHandles.set(actors, kind)
     this.held.set(actors, () => actors.close())
@@ -137,7 +137,8 @@ export class ActorService extends Service {
 class OpenActors {
   readonly name: string
   readonly #parts: ActorParts
-  readonly #onClosed: () => void
+  /** The service's open handles. */
+  readonly #handles: Map<object, unknown>
   #caller: Caller | undefined
   #peeker: Peeker | undefined
   #loading: Promise<Caller> | undefined
@@ -145,10 +146,10 @@ class OpenActors {
   #hostOptions: ActorHostOptions = {}
   #closed: Promise<void> | undefined
 
-  constructor(parts: ActorParts, onClosed: () => void) {
+  constructor(parts: ActorParts, handles: Map<object, unknown>) {
     this.name = parts.kind.name
     this.#parts = parts
-    this.#onClosed = onClosed
+    this.#handles = handles
   }
 
   /** A span costs more than a whole call. So a call is an operation only in the course of another one, and this is no method for `traceMethods`. */
@@ -232,14 +233,27 @@ class OpenActors {
   }
 
   async host(options: ActorHostOptions = {}): Promise<ActorHost> {
+    if (!replaces(options)) return await this.#startHost(options, false)
+    const { settingsOf } = await lateModule(() => import('./hosting/host.ts'))
+    // A call that is refused must leave the old host running.
+    settingsOf(options)
+    this.#assertOpen()
+    for (let old; (old = this.#hostOfType()) !== undefined; )
+      await (await old.catch(() => undefined))?.close()
     return await this.#startHost(options, false)
+  }
+
+  #hostOfType(): Promise<Host> | undefined {
+    for (const each of this.#handles.keys())
+      if (#host in each && each.name === this.name && each.#host !== undefined) return each.#host
+    return undefined
   }
 
   async #startHost(options: ActorHostOptions, isStandIn: boolean): Promise<Host> {
     if (this.#host !== undefined)
       throw refusal(
         'conflict',
-        `this process already hosts the actor type '${this.name}'; close that host first`,
+        `this process already hosts the actor type '${this.name}'; close that host first, or pass replace: true`,
       )
     const forget = (): void => {
       if (this.#host === starting) this.#host = undefined
@@ -304,7 +318,7 @@ class OpenActors {
     caller?.refuseHosts()
     await (await this.#host?.catch(() => undefined))?.closeSoon()
     caller?.close()
-    this.#onClosed()
+    this.#handles.delete(this)
   }
 
   #load(): Promise<Caller> {

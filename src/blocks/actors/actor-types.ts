@@ -220,6 +220,11 @@ export interface ActorHostOptions {
    * time. Default: 20 ms, or three times a `linger` that you set, if that is more. At most `'3s'`.
    */
   readonly deliveryLinger?: Duration
+  /**
+   * First closes this process's other hosts of the type, as a hot reload needs. Their handles can still call.
+   * Default false: they share the actors.
+   */
+  readonly replace?: boolean
   /** Closes the host when aborted. */
   readonly signal?: AbortSignal
 }

@@ -43,6 +43,7 @@ export function cronDefinition(given: ScheduleOptions): CronDefinition {
     'attempts',
     'backoff',
     'signal',
+    'replace',
     'run',
     ...Object.keys(cronDefaults),
   ])

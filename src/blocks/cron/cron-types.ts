@@ -39,6 +39,11 @@ export interface ScheduleOptions {
   readonly schedule?: string
   /** A fixed interval, from `'1s'` to `'365d'`. Runs are aligned to multiples of it since the Unix epoch. */
   readonly every?: Duration
+  /**
+   * Replaces this instance's schedule of the same name, as a hot reload needs. Its runs in flight finish. Default
+   * false: a second registration fails with `conflict`.
+   */
+  readonly replace?: boolean
   /** The IANA time zone of `schedule`. Default `'UTC'`, regardless of the machine's time zone. */
   readonly timeZone?: string
   /** How to handle missed occurrences. Default `'run-once'`. */

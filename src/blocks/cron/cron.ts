@@ -3,7 +3,7 @@ import { withAnySignal } from '../../core/base/any-signal.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { isPermanent, reportFailure } from '../../core/contracts/background-failure.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
-import { refuseFence } from '../../core/contracts/known-options.ts'
+import { refuseFence, replaces } from '../../core/contracts/known-options.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
 import { abortedError, keepingAlive, pause, untilAborted } from '../../core/contracts/waiting.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
@@ -70,6 +70,11 @@ export class CronService extends Service {
     const { name, signal } = options
     const run = inHandlerContext(this.world, options.run)
     if (signal?.aborted === true) throw abortedError(signal)
+    for (let old; replaces(options) && (old = this.#participantIn(name)) !== undefined; ) {
+      // Stopping it sooner would fail the call that is still registering it.
+      await untilAborted(Promise.allSettled([old.installed]), signal)
+      void old.stop()
+    }
     this.assertOpen()
     if (this.#participantIn(name) !== undefined) throw takesPartAlready(name)
     detached(() => this.#start())
@@ -215,7 +220,11 @@ export class CronService extends Service {
 }
 
 function takesPartAlready(name: string): AlthingError {
-  return refusal('conflict', `this instance has already registered schedule "${name}"; stop it first`, {
-    name,
-  })
+  return refusal(
+    'conflict',
+    `this instance has already registered schedule "${name}"; stop it first, or pass replace: true`,
+    {
+      name,
+    },
+  )
 }

@@ -45,6 +45,7 @@ export class QueueService extends Service {
   readonly #ttlMs: number
   readonly #ids: Uuids
   readonly #links: QueueLinks
+  readonly #queuesOfWorkers = new WeakMap<object, string>()
 
   constructor(options: QueueServiceOptions) {
     super('queues', queueRequirements, options, [Queue])
@@ -114,7 +115,10 @@ export class QueueService extends Service {
           program: this.#program,
           ttlMs: this.#ttlMs,
         }
+        for (const old of options.replace === true ? this.held.keys() : [])
+          if (this.#queuesOfWorkers.get(old) === name) void (old as JobWorker).drain()
         const worker = this.#kept(new JobWorker(workerParts, handler, options))
+        this.#queuesOfWorkers.set(worker, name)
         void worker.closed.then(() => this.held.delete(worker))
         return worker
       },

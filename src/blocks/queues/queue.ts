@@ -6,6 +6,7 @@ import { writeTxn, fencesOf, fenceCompare } from '../../core/contracts/fenced-tx
 import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import {
   assertKnownOptions,
+  replaces,
   warnOfIgnoredOption,
   warnOfUnknownOptions,
 } from '../../core/contracts/known-options.ts'
@@ -77,6 +78,8 @@ export interface ProcessOptions {
    * waits for the handler to end, for up to ten times the limit and at most a minute. Default: no limit.
    */
   readonly timeout?: Duration
+  /** Drains this process's other workers on the queue, as a hot reload needs. Default false: they share its jobs. */
+  readonly replace?: boolean
 }
 
 interface InTransaction {
@@ -334,12 +337,13 @@ export class Queue<Payload = unknown, Result = unknown> {
   process(handler: JobHandler<Payload>, options: ProcessOptions = {}): JobWorker<Payload> {
     this.#assertOpen()
     if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
-    warnOfUnknownOptions(options, ['concurrency', 'prefetch', 'timeout'])
+    warnOfUnknownOptions(options, ['concurrency', 'prefetch', 'timeout', 'replace'])
     const { concurrency, prefetch, timeout } = withDefaults({ concurrency: 1, prefetch: 0 }, options)
     return this.#parts.work(inHandlerContext(this.#parts.link.world, handler), {
       concurrency: wholeNumber('concurrency', concurrency, 1, 10_000),
       prefetch: wholeNumber('prefetch', prefetch, 0, 10_000),
       timeoutMs: timeout === undefined ? undefined : durationArgument('timeout', timeout),
+      replace: replaces(options),
       type: this.#options.type,
     })
   }

@@ -50,6 +50,8 @@ export interface WorkerOptions<Payload> {
   readonly prefetch: number
   /** A handler that takes longer has failed. */
   readonly timeoutMs: number | undefined
+  /** Whether the queue's other workers in this process drain. */
+  readonly replace?: boolean
   /** Data are read in its form. */
   readonly type: MessageType<Payload> | undefined
 }

@@ -27,6 +27,7 @@ import { reportsPrefix } from './cluster/policy-report.ts'
 import { LoneFault, type ReportedRegistration } from './cluster/lone-fault.ts'
 import { PolicyWatch } from './cluster/policy-watch.ts'
 import { type BreakerChange, SharedBreaker } from './cluster/shared-breaker.ts'
+import { replaces } from '../../core/contracts/known-options.ts'
 import { SharedLimit } from './cluster/shared-limit.ts'
 
 /** The guarantees that this block requires from the storage engine. */
@@ -50,6 +51,11 @@ export interface SharedPolicyOptions extends PolicyOptions {
    * traffic goes to others. Requires `breaker.shared`.
    */
   readonly registration?: ReportedRegistration
+  /**
+   * If this process has a policy of the same name, gives it these rules and returns it, as a hot reload needs. It
+   * keeps its other options. Default false: the call fails with `conflict`.
+   */
+  readonly replace?: boolean
 }
 
 interface Opened {
@@ -104,12 +110,19 @@ export class ResilienceService extends Service {
     keySegment('name', name)
     if (name === levelKey)
       throw invalidArgument('name', name, `another name: '${levelKey}' is reserved for the degradation level`)
-    if (this.#policies.has(name))
+    const known = this.#policies.get(name)
+    if (replaces(options) && known !== undefined) {
+      known.policy.reconfigure(rules)
+      this.#policies.set(name, { ...known, rules })
+      detached(() => this.#applyAll())
+      return known.policy
+    }
+    if (known !== undefined)
       throw refusal(
         'conflict',
-        `this process already has a resilience policy named "${name}"; reuse it, or choose another name`,
+        `this process already has a resilience policy named "${name}"; reuse it, or choose another name, or pass replace: true`,
       )
-    const { registration, ...judges } = options
+    const { registration, replace: _, ...judges } = options
     const policy = new Policy(this.world, name, rules, judges, this.#sharing(name, registration))
     const watch = new PolicyWatch(this.world, policy)
     this.#policies.set(name, { policy, rules, watch, limit: rules.limit })

@@ -46,6 +46,7 @@ export {
   postgres,
   type PostgresConnection,
   type SqlDatabase,
+  type SqlDatabaseOptions,
   sqlite,
 } from './sql/sql-database.ts'
 export {

@@ -67,7 +67,7 @@ export const transactionRequirements: Requirements = {
   needs: [...queueRequirements.needs, 'durable'],
 }
 
-export interface CoordinatorOptions extends Pick<SagaOptions, 'concurrency'> {
+export interface CoordinatorOptions extends Pick<SagaOptions, 'concurrency' | 'replace'> {
   /**
    * Whether this process runs transactions. If false, it only starts them for other processes to run. Default
    * true.
@@ -181,9 +181,9 @@ export class TransactionService extends Service {
     body?: (saga: never, input: Input) => Promise<Result>,
     options: SagaOptions = {},
   ): SagaHandle<Input, Result> {
-    const handle = new SagaHandle<Input, Result>(this.#parts, name, { kind: 'saga', queue: queueOf(name) })
-    if (body !== undefined) this.#drive({ name }, body as SagaDefinition['body'], options, true)
-    return handle
+    const stops =
+      body === undefined ? [] : [this.#drive({ name }, body as SagaDefinition['body'], options, true)]
+    return new SagaHandle(this.#parts, name, { kind: 'saga', queue: queueOf(name) }, stops)
   }
 
   /**
@@ -197,19 +197,15 @@ export class TransactionService extends Service {
     options: SagaOptions = {},
   ): SagaHandle<Input, StepResults> {
     checkOrder(order, steps)
-    const handle = new SagaHandle<Input, StepResults>(this.#parts, name, {
-      kind: 'choreography',
-      queue: queueOf(name, order[0]),
-    })
-    for (const [own, step] of Object.entries(steps)) {
+    const stops = Object.entries(steps).map(([own, step]) => {
       const next = order[order.indexOf(own) + 1]
-      this.#drive(
+      return this.#drive(
         { name, step: own },
         choreographed(own, step, next && queueOf(name, next)) as SagaDefinition['body'],
         options,
       )
-    }
-    return handle
+    })
+    return new SagaHandle(this.#parts, name, { kind: 'choreography', queue: queueOf(name, order[0]) }, stops)
   }
 
   /**
@@ -221,8 +217,8 @@ export class TransactionService extends Service {
     participants: Parties,
     options: CoordinatorOptions = {},
   ): SagaHandle<Payloads<Parties>, void> {
-    assertKnownOptions(options, ['protocol', 'timeout', 'concurrency', 'drives'])
-    const { protocol = '2pc', timeout = '10s', concurrency } = options
+    assertKnownOptions(options, ['protocol', 'timeout', 'concurrency', 'drives', 'replace'])
+    const { protocol = '2pc', timeout = '10s', concurrency, replace } = options
     checkParticipants(participants, protocol)
     const timeoutMs = durationArgument('timeout', timeout, 1)
     const form = {
@@ -230,14 +226,18 @@ export class TransactionService extends Service {
       queue: queueOf(name),
       check: (input: unknown) => checkPayloads(participants, input),
     }
-    const handle = new SagaHandle<Payloads<Parties>, void>(this.#parts, name, form)
-    if (options.drives === false) return handle
+    if (options.drives === false) return new SagaHandle(this.#parts, name, form)
     // A party that is away is asked until it is back.
-    this.#drive({ name }, (saga, input) => new Commit(saga, participants, input, timeoutMs).run(), {
-      concurrency,
-      parkAfter: Number.MAX_SAFE_INTEGER,
-    })
-    return handle
+    const stop = this.#drive(
+      { name },
+      (saga, input) => new Commit(saga, participants, input, timeoutMs).run(),
+      {
+        concurrency,
+        replace,
+        parkAfter: Number.MAX_SAFE_INTEGER,
+      },
+    )
+    return new SagaHandle(this.#parts, name, form, [stop])
   }
 
   /**
@@ -435,11 +435,14 @@ export class TransactionService extends Service {
     await untilAborted(this.#driver.drain(), signal)
   }
 
-  #drive(place: SagaPlace, body: SagaDefinition['body'], options: SagaOptions, isChecked = false): void {
-    assertKnownOptions(options, ['concurrency', 'parkAfter', 'abortOnCancel'])
-    this.#driver.drive(place, { body, isChecked }, options)
+  #drive(place: SagaPlace, body: SagaDefinition['body'], options: SagaOptions, isChecked = false) {
+    this.assertOpen()
+    checkedName('name', place.name)
+    assertKnownOptions(options, ['concurrency', 'parkAfter', 'abortOnCancel', 'replace'])
+    const stop = this.#driver.drive(place, { body, isChecked }, options)
     this.#keepSwept(sagaRecords)
     this.#keepSwept(indexUpkeep)
+    return stop
   }
 
   #table<Connection>(

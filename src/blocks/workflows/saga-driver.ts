@@ -7,6 +7,7 @@ import { SharedReads } from '../../core/block/shared-reads.ts'
 import { SharedWrites } from '../../core/block/shared-writes.ts'
 import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { replaces } from '../../core/contracts/known-options.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { Timer } from '../../core/contracts/world.ts'
 import { History, lostPages } from './history.ts'
@@ -20,6 +21,7 @@ import type { SagaParts } from './saga-parts.ts'
 import { keys, mayBeCancelled, queueOf, type SagaRecord, placeOf } from './saga-record.ts'
 import { type SagaDefinition, SagaRun } from './saga-run.ts'
 import { startWrite } from './saga-start.ts'
+import { deliverStagedSignal } from './staged-signal.ts'
 import { storeStagedStart } from './staged-start.ts'
 
 /** Options for a saga's worker. */
@@ -39,6 +41,11 @@ export interface SagaOptions {
    * steps hear at their next heartbeat, and children once those steps have ended.
    */
   readonly abortOnCancel?: boolean
+  /**
+   * Replaces this process's definition of the same name, as a hot reload needs. A running saga keeps the old
+   * code until it next waits. Default false: a second definition fails with `conflict`.
+   */
+  readonly replace?: boolean
 }
 
 export interface SagaPlace {
@@ -65,7 +72,8 @@ const resumedFrom = 50
 /** This process's workers on the queues whose jobs drive sagas. */
 export class SagaDriver {
   readonly parts: SagaParts
-  readonly #queues = new Set<string>()
+  /** By queue. */
+  readonly #definitions = new Map<string, SagaDefinition>()
   /** By path. */
   readonly #fresh = new Map<string, Fresh>()
   readonly #cache = new RunCache()
@@ -81,18 +89,20 @@ export class SagaDriver {
     }
   }
 
+  /** Returns a function that stops the worker, unless its definition has been replaced. */
   drive(
     { name, step }: SagaPlace,
     { body, isChecked }: Omit<SagaDefinition, 'parkAfter'>,
-    { concurrency = 100, parkAfter = 25, abortOnCancel = false }: SagaOptions,
-  ): void {
+    options: SagaOptions,
+  ): () => Promise<void> {
+    const { concurrency = 100, parkAfter = 25, abortOnCancel = false } = options
     const queue = queueOf(name, step)
     const ownPaths = `${keySegment('name', name)}/`
     if (typeof body !== 'function') throw invalidArgument('body', body, 'an async function')
-    if (this.#queues.has(queue))
+    if (!replaces(options) && this.#definitions.has(queue))
       throw refusal(
         'conflict',
-        `the workflow "${name}" is already defined in this process; define it once at startup, and omit the function to get another handle`,
+        `the workflow "${name}" is already defined in this process; define it once at startup, and omit the function to get another handle, or pass replace: true if the module reloads`,
       )
     if (typeof abortOnCancel !== 'boolean')
       throw invalidArgument('abortOnCancel', abortOnCancel, 'true or false')
@@ -112,8 +122,16 @@ export class SagaDriver {
       if (fresh?.job !== job.id || fresh.hasBegun === true) await this.#resume(job, queue, definition)
       else await this.#begin(job, fresh, definition)
     }
-    this.parts.jobs.work(queue, concurrency, handle, (start) => storeStagedStart(this.parts, start))
-    this.#queues.add(queue)
+    const { parts } = this
+    parts.jobs.work(queue, concurrency, handle, (staged) =>
+      'signal' in staged ? deliverStagedSignal(parts, staged) : storeStagedStart(parts, staged),
+    )
+    this.#definitions.set(queue, definition)
+    return async () => {
+      if (this.#definitions.get(queue) !== definition) return
+      this.#definitions.delete(queue)
+      await parts.jobs.stop?.(queue)
+    }
   }
 
   /** False: its id is known. */
@@ -123,7 +141,7 @@ export class SagaDriver {
     const wake = { queue: record.queue, path, id: jobs.newId(), isNewWork: true }
     const [put] = write.then
     if (
-      !this.#queues.has(record.queue) ||
+      !this.#definitions.has(record.queue) ||
       put?.op !== 'put' ||
       isLarge(record.input) ||
       this.#fresh.has(path)
@@ -209,7 +227,7 @@ export class SagaDriver {
     if (interrupted === undefined && worker && (await this.parts.jobs.sticky?.offer(queue, job, worker)))
       return
     const run = this.#cache.take(path)
-    const isWarm = run !== undefined && run.length >= resumedFrom && run.mayResumeAt(head.value)
+    const isWarm = run?.definition === definition && run.length >= resumedFrom && run.mayResumeAt(head.value)
     const earlier = run?.journal.history
     const history = isWarm ? earlier : await History.read(this.parts.store, head, {}, earlier)
     if (history === undefined) throw lostPages(path)

@@ -3,8 +3,12 @@ import { readKeys, recordIn } from '../../core/block/key-operations.ts'
 import { checkedName, shortText } from '../../core/block/names.ts'
 import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
-import { assertKnownOptions, warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
-import type { SqlTransaction } from '../../core/contracts/sql-jobs.ts'
+import {
+  assertKnownOptions,
+  warnOfIgnoredOption,
+  warnOfUnknownOptions,
+} from '../../core/contracts/known-options.ts'
+import { isSqlTransaction, type SqlTransaction } from '../../core/contracts/sql-transaction.ts'
 import type { CallOptions, WriteOptions } from '../../core/contracts/store.ts'
 import { abortedError } from '../../core/contracts/waiting.ts'
 import { checkedKey } from '../transactions/idempotency-key.ts'
@@ -13,11 +17,13 @@ import { endText } from './ending.ts'
 import { erase } from './erase.ts'
 import { readResult, readSaga } from './history.ts'
 import { restart } from './restart.ts'
+import type { SagaJobs } from './saga-jobs.ts'
 import { keys, pathOf, type SagaRecord, unknownSaga } from './saga-record.ts'
 import { valueBytesMax, valueIn } from './values.ts'
 import { newRecord, type SagaForm, sagaForms } from './saga-start.ts'
 import { type SagaStatus, statusOf } from './saga-status.ts'
 import { sendSignal, type Signal, type SignalOutcome } from './signals.ts'
+import { stageSignal } from './staged-signal.ts'
 import { takeStagedStart } from './staged-start.ts'
 import { cancel, retry, skip, terminate } from './operator-actions.ts'
 import { revivedError } from './stored-error.ts'
@@ -46,6 +52,11 @@ export interface StartOptions {
 export interface SignalOptions extends CallOptions {
   /** An idempotency key. Further signals with the same name and key are dropped for the saga's `keepFor`. */
   readonly key?: string
+  /**
+   * Your open SQL transaction. The signal is sent only if it commits. Requires the PostgreSQL engine, on the same
+   * database.
+   */
+  readonly transaction?: SqlTransaction
 }
 
 export interface HandleParts extends UpdateParts {
@@ -67,11 +78,19 @@ export class SagaHandle<Input = unknown, Result = unknown> {
   readonly name: string
   readonly #parts: HandleParts
   readonly #form: SagaForm
+  readonly #stops: readonly (() => Promise<void>)[]
+  #closed: Promise<unknown> | undefined
 
-  constructor(parts: HandleParts, name: string, form: SagaForm) {
+  constructor(
+    parts: HandleParts,
+    name: string,
+    form: SagaForm,
+    stops: readonly (() => Promise<void>)[] = [],
+  ) {
     this.name = checkedName('name', name)
     this.#parts = parts
     this.#form = form
+    this.#stops = stops
     sagaForms.set(this, form)
   }
 
@@ -106,14 +125,9 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     if (signal?.aborted === true) throw abortedError(signal)
     const record = newRecord(this.#parts.world, this.#form, input, options)
     const { id = record.nonce } = options
-    const [path, { jobs }] = [this.#pathOf(id), this.#parts]
+    const path = this.#pathOf(id)
     if (transaction === undefined) return { id, isNew: await this.#parts.start(path, record) }
-    if (jobs.stage === undefined || (await jobs.canStage?.(record.queue)) !== true)
-      throw refusal(
-        'invalid-argument',
-        'a workflow can start in an SQL transaction only if the store is on PostgreSQL; use an outbox',
-        { field: 'transaction' },
-      )
+    const jobs = await this.#sqlJobs('start')
     await jobs.stage(transaction, { path, record }, { signal })
     return { id }
   }
@@ -189,8 +203,13 @@ export class SagaHandle<Input = unknown, Result = unknown> {
    * ```
    */
   async signal(id: string, name: string, value?: unknown, options: SignalOptions = {}): Promise<boolean> {
-    warnOfUnknownOptions(options, ['key', ...callOptionNames])
-    return (await this.sendSignal(id, name, value, { ...callOf(options), key: options.key })) === 'accepted'
+    warnOfUnknownOptions(options, ['key', 'transaction', ...callOptionNames])
+    const { key, transaction } = options
+    // Version 0.3 accepted this option on every engine.
+    const joins = isSqlTransaction(transaction) && (await this.#parts.jobs.canStage?.(this.#form.queue))
+    if (!joins) warnOfIgnoredOption("a signal outside a transaction on the store's PostgreSQL", options)
+    const known = { ...callOf(options), key, transaction: joins ? transaction : undefined }
+    return (await this.sendSignal(id, name, value, known)) === 'accepted'
   }
 
   /**
@@ -209,9 +228,13 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     value?: unknown,
     options: SignalOptions = {},
   ): Promise<SignalOutcome> {
-    assertKnownOptions(options, ['key', ...callOptionNames])
-    const signal = this.#signalOf(name, value, options.key)
-    return (await sendSignal(this.#parts, this.#pathOf(id), signal, callOf(options))) as SignalOutcome
+    assertKnownOptions(options, ['key', 'transaction', ...callOptionNames])
+    const [signal, path] = [this.#signalOf(name, value, options.key), this.#pathOf(id)]
+    if (options.transaction === undefined)
+      return (await sendSignal(this.#parts, path, signal, callOf(options))) as SignalOutcome
+    const jobs = await this.#sqlJobs('be signalled')
+    const staged = { path, signal: { ...signal, key: signal.key ?? jobs.newId() } }
+    return await stageSignal(jobs, options.transaction, staged, callOf(options))
   }
 
   /**
@@ -223,7 +246,8 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     id: string,
     name: string,
     value: unknown,
-    options: SignalOptions & Pick<StartOptions, 'timeout' | 'keepFor'> & { readonly input?: Input } = {},
+    options: Omit<SignalOptions, 'transaction'> &
+      Pick<StartOptions, 'timeout' | 'keepFor'> & { readonly input?: Input } = {},
   ): Promise<{ readonly id: string; readonly isNew: boolean }> {
     assertKnownOptions(options, ['input', 'key', 'timeout', 'keepFor', ...callOptionNames])
     const start = newRecord(this.#parts.world, this.#form, options.input, options)
@@ -248,7 +272,7 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     id: string,
     name: string,
     value?: unknown,
-    options: SignalOptions = {},
+    options: Omit<SignalOptions, 'transaction'> = {},
   ): Promise<Reply> {
     assertKnownOptions(options, ['key', ...callOptionNames])
     const update = this.#signalOf(name, value, options.key)
@@ -325,6 +349,29 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     const path = this.#pathOf(id)
     await takeStagedStart(this.#parts, this.#form.queue, path, options)
     return await erase(this.#parts.store, path, options)
+  }
+
+  /**
+   * Drains the worker that this definition started, and frees its name in this process. Unfinished sagas continue
+   * on other workers, and the handle's other calls still work. Does nothing if the definition was replaced.
+   */
+  async close(): Promise<void> {
+    await (this.#closed ??= Promise.all(this.#stops.map((stop) => stop())))
+  }
+
+  /** Calls `close()` at the end of an `await using` block. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  async #sqlJobs(action: string): Promise<Required<SagaJobs>> {
+    const { jobs } = this.#parts
+    if (await jobs.canStage?.(this.#form.queue)) return jobs as Required<SagaJobs>
+    throw refusal(
+      'invalid-argument',
+      `a workflow can ${action} in an SQL transaction only if the store is on PostgreSQL; use an outbox`,
+      { field: 'transaction' },
+    )
   }
 
   async #read(id: string, options: CallOptions | undefined): Promise<SagaRecord> {

@@ -5,7 +5,7 @@ import { errorText } from '../../core/base/error-text.ts'
 import { putJson } from '../../core/block/key-operations.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
-import type { SqlTransaction } from '../../core/contracts/sql-jobs.ts'
+import type { SqlJobs, SqlTransaction } from '../../core/contracts/sql-jobs.ts'
 import { isStoreFull } from '../../core/contracts/store-reserve.ts'
 import {
   type CallOptions,
@@ -15,6 +15,7 @@ import {
   type Operation,
   type WriteOptions,
 } from '../../core/contracts/store.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { Uuids } from '../ids/uuids.ts'
 import { inboxWrites } from '../queues/inbox.ts'
 import { type Addition, additionOf } from '../queues/job-addition.ts'
@@ -51,6 +52,17 @@ export interface StagedStart {
   readonly record: SagaRecord
 }
 
+/** The data of the jobs that deliver a signal. It has no `record`, so workers of version 0.3 put them back. */
+export interface StagedSignal {
+  readonly path: string
+  readonly signal: Readonly<Record<'queue' | 'name' | 'value' | 'key', string>>
+}
+
+type Staged = StagedStart | StagedSignal
+
+/** Jobs with the same `path` run one at a time. */
+export type StagedJob = Pick<Wake, 'id' | 'path'> & { readonly priority?: number }
+
 export const stagedJobOf = (path: string): string => `start-${digestOf(path)}`
 
 export interface Wake {
@@ -79,16 +91,27 @@ export interface SagaJobs {
   write(write: Write, wake: Wake, options?: WriteOptions): Promise<boolean>
   /** Whether a saga can start in a SQL transaction on this engine. */
   canStage?(queue: string): Promise<boolean>
-  /** Adds the job that starts a saga, using only the connection of the user's transaction. */
+  /** Adds the job that starts a saga, in the user's transaction. */
   stage?(transaction: SqlTransaction, start: StagedStart, options: CallOptions): Promise<void>
-  /** Reads such a job, if it has committed and no worker has finished it. */
+  /** Adds jobs with this data, using only the connection of the user's transaction. False: an id is taken. */
+  stageJobs?(
+    transaction: SqlTransaction,
+    data: Staged,
+    jobs: readonly StagedJob[],
+    options: WriteOptions,
+  ): Promise<boolean>
+  /** Reads through the user's transaction, under the engine's name for the queue. */
+  sqlOf?(queue: string): { readonly sql: SqlJobs; readonly queue: string }
+  /** Reads the job that starts a saga, if it has committed and no worker has finished it. */
   staged?(queue: string, path: string, options: CallOptions): Promise<StagedStart | undefined>
   /** Removes a job that has not begun. */
   remove(queue: string, id: string): Promise<unknown>
   /** Interrupts an active job, which is redelivered shortly afterwards. */
   interrupt(queue: string, id: string): Promise<unknown>
-  /** Starts a worker. A job is redelivered if its handler rejects. */
-  work(queue: string, concurrency: number, handle: Handler<SagaJob>, start?: Handler<StagedStart>): void
+  /** Starts a worker, or changes the queue's worker. A job is redelivered if its handler rejects. */
+  work(queue: string, concurrency: number, handle: Handler<SagaJob>, store?: Handler<Staged>): void
+  /** Drains the queue's worker. Another may start meanwhile. */
+  stop?(queue: string): Promise<void>
   /** Whether this process's worker for the queue has stopped taking jobs. */
   isDraining?(queue: string): boolean
   /** The paths of the sagas that this process is running. */
@@ -128,6 +151,8 @@ export class QueuedSagaJobs implements SagaJobs {
   readonly #opened = new Map<string, Queue<string>>()
   readonly #batchers = new WeakMap<QueueLink, Batcher<Due>>()
   readonly #workers = new Map<string, JobWorker<string>>()
+  readonly #handlers = new Map<string, Handler<SagaJob>>()
+  readonly #stopping = new Set<JobWorker<string>>()
   readonly #draining = new Set<string>()
   readonly #running = new Set<SagaJob>()
 
@@ -175,12 +200,26 @@ export class QueuedSagaJobs implements SagaJobs {
   }
 
   async stage(transaction: SqlTransaction, start: StagedStart, options: CallOptions): Promise<void> {
-    const { path, record } = start
-    const link = this.#link(record.queue)
-    const data = JSON.stringify(start)
+    await this.stageJobs(transaction, start, [{ path: start.path, id: stagedJobOf(start.path) }], options)
+  }
+
+  async stageJobs(
+    transaction: SqlTransaction,
+    staged: Staged,
+    jobs: readonly StagedJob[],
+    options: WriteOptions,
+  ): Promise<boolean> {
+    const link = this.#link(('signal' in staged ? staged.signal : staged.record).queue)
+    const data = JSON.stringify(staged)
     assertFits('data', Buffer.byteLength(data), limitsOf(link.store.capabilities))
     link.excludesOldWorkers = true
-    await JobIntake.of(link).addIn(transaction, [jobOf(link, { path, id: stagedJobOf(path) }, data)], options)
+    const additions = jobs.map((job) => jobOf(link, job, data))
+    return (await JobIntake.of(link).addIn(transaction, additions, options)).every(Boolean)
+  }
+
+  sqlOf(name: string): { readonly sql: SqlJobs; readonly queue: string } {
+    const { jobs, queue } = this.#link(name)
+    return { sql: jobs.sql, queue }
   }
 
   async staged(queue: string, path: string, options: CallOptions): Promise<StagedStart | undefined> {
@@ -196,12 +235,17 @@ export class QueuedSagaJobs implements SagaJobs {
     return this.#link(queue).batcher.change({ id, ifState: ['active'], state: 'delayed', delayMs: againMs })
   }
 
-  work(queue: string, concurrency: number, handle: Handler<SagaJob>, start: Handler<StagedStart>): void {
+  work(queue: string, concurrency: number, handle: Handler<SagaJob>, store: Handler<Staged>): void {
+    wholeNumber('concurrency', concurrency, 1, 10_000)
+    this.#handlers.set(queue, handle)
+    const worker = this.#workers.get(queue)
+    if (worker !== undefined) return void worker.setConcurrency(concurrency)
+    this.#draining.delete(queue)
     const { world } = this.#options
     const handler = (job: SagaJob): Promise<void> => {
-      const data = job.data as string | StagedStart
+      const data = job.data as string | Staged
       if (typeof data === 'string') this.#running.add(job)
-      return (typeof data === 'string' ? handle(job) : start(data))
+      return (typeof data === 'string' ? (this.#handlers.get(queue) ?? handle)(job) : store(data))
         .finally(() => this.#running.delete(job))
         .catch((error: unknown) => {
           // The job must come again however long this lasts.
@@ -210,6 +254,14 @@ export class QueuedSagaJobs implements SagaJobs {
         })
     }
     this.#workers.set(queue, this.queue(queue).process(handler, { concurrency }))
+  }
+
+  async stop(queue: string): Promise<void> {
+    const worker = this.#workers.get(queue) as JobWorker<string>
+    this.#workers.delete(queue)
+    this.#draining.add(queue)
+    this.#stopping.add(worker)
+    await worker.drain().finally(() => this.#stopping.delete(worker))
   }
 
   running(): string[] {
@@ -223,7 +275,7 @@ export class QueuedSagaJobs implements SagaJobs {
   async drain(): Promise<void> {
     this.sticky.close()
     for (const queue of this.#workers.keys()) this.#draining.add(queue)
-    await Promise.all([...this.#workers.values()].map((worker) => worker.drain()))
+    await Promise.all([...this.#workers.values(), ...this.#stopping].map((worker) => worker.drain()))
   }
 
   close(): Promise<void> {
@@ -253,10 +305,11 @@ export class QueuedSagaJobs implements SagaJobs {
   }
 }
 
-function jobOf(link: QueueLink, { id, path, delayMs }: Omit<Wake, 'queue'>, data: string): Addition {
+function jobOf(link: QueueLink, job: StagedJob & Pick<Wake, 'delayMs'>, data: string): Addition {
+  const { id, path, delayMs, priority } = job
   const atMs = link.world.clock.wallMs()
   const key = path.length > 256 ? digestOf(path) : path
-  const header = headerFrom({ key, delay: delayMs || undefined }, atMs)
+  const header = headerFrom({ key, priority, delay: delayMs || undefined }, atMs)
   return additionOf(link.keys, id, jobBody(header, data), atMs, true, header)
 }
 

@@ -45,6 +45,10 @@ export class SagaRun {
     this.#saga = new SagaContext(this.#execution)
   }
 
+  get definition(): SagaDefinition {
+    return this.#execution.definition
+  }
+
   /** The number of steps and mails that a replay would read. */
   get length(): number {
     return this.journal.record.steps.length + this.journal.mailbox.size

@@ -18,7 +18,7 @@ import {
   signalsIn,
   unknownSaga,
 } from './saga-record.ts'
-import { takeStagedStart } from './staged-start.ts'
+import { dayMs, takeStagedStart } from './staged-start.ts'
 
 export interface Signal {
   /** The queue in which the saga starts. */
@@ -29,6 +29,8 @@ export interface Signal {
   readonly key?: string | undefined
   /** Stored with the signal if the saga is not running. */
   readonly start?: SagaRecord
+  /** A SQL transaction has committed it, so a full mailbox must take it, and its jobs may repeat it late. */
+  readonly isStaged?: true
 }
 
 const waitingMax = 1_000
@@ -85,7 +87,7 @@ export async function sendSignal(
       if (await jobs.write(oldForm, wake, options)) return 'accepted'
       continue
     }
-    if ((mailbox?.version ?? 0) >= countedFrom) await assertRoom(parts, path, options)
+    if (!signal.isStaged && (mailbox?.version ?? 0) >= countedFrom) await assertRoom(parts, path, options)
     const mail = `signal-${id}`
     // If the sender or the running saga follows 0.2, a signal that stays unread starts no further run.
     const dropsStart = open && (sagaKeeps(record, 'unread-start') || keeps(world, 'unread-start'))
@@ -93,7 +95,8 @@ export async function sendSignal(
     const { compare, then } = open
       ? await mailWrite(parts, open, mail, content)
       : await startWithMail(parts, path, mail, content)
-    const receipt = sentId ? sentSignals.put(sentId, {}, world.clock.wallMs() + record.keepMs) : []
+    const keepMs = Math.max(record.keepMs, signal.isStaged ? dayMs : 0)
+    const receipt = sentId ? sentSignals.put(sentId, {}, world.clock.wallMs() + keepMs) : []
     const isNew = sentId ? [isAbsent(keys.sent + sentId)] : []
     const write = { compare: [...compare, ...isNew], then: [...then, ...receipt] }
     if (await jobs.write(write, open === undefined ? wake : { ...wake, id: jobOfMail(mail) }, options))

@@ -9,7 +9,7 @@ import type { SagaParts } from './saga-parts.ts'
 import { keys, sentSignals } from './saga-record.ts'
 import { startWrite } from './saga-start.ts'
 
-const dayMs = 86_400_000
+export const dayMs = 86_400_000
 
 /** Does nothing if the id is known. A receipt keeps a redelivered job from starting a saga that has already expired. */
 export async function storeStagedStart(

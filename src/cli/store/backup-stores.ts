@@ -68,9 +68,10 @@ async function dumpPostgres({ world }: HomeAccess, pause: Pause): Promise<void> 
           `the home '${other.name}' is not on PostgreSQL; pass --exec with a command that saves each store`,
         )
       await each(places, async (place) => sources.set(place, await openDumpSource(world, place.url)))
-      await lastAfterOthers(places, async (place) =>
-        calls.set(place, await (sources.get(place) as DumpSource).snapshot()),
-      )
+      await lastAfterOthers(places, async (place) => {
+        for (const [i, call] of (await (sources.get(place) as DumpSource).snapshot()).entries())
+          calls.set(i === 0 ? place : { ...place, file: `${place.file}.tables` }, call)
+      })
     })
     await each([...calls], ([{ name, file }, { args, env }]) =>
       run(

@@ -19,6 +19,13 @@ export function warnOfUnknownOptions(options: object, known: readonly string[]):
   warnOnce('ALTHING_UNKNOWN_OPTION', field, textOf(field, known))
 }
 
+/** Reads the option `replace` of a definition. Throws `invalid-argument`. */
+export function replaces(options: { readonly replace?: boolean }): boolean {
+  const replace = options?.replace ?? false
+  if (typeof replace !== 'boolean') throw invalidArgument('replace', replace, 'true or false')
+  return replace
+}
+
 /** For an option that similar calls honour. Warns once for each call and option. */
 export function warnOfIgnoredOption(call: string, options: object | undefined, name = 'transaction'): void {
   if ((options as Record<string, unknown> | undefined)?.[name] === undefined) return

@@ -21,6 +21,8 @@ export interface SqlJobs {
   end(transaction: SqlTransaction, queue: string, change: SqlJobEnd): Promise<StagedEnd>
   /** Reads a key of the store through the transaction's connection. */
   readKey(transaction: SqlTransaction, key: string): Promise<Uint8Array | undefined>
+  /** Whether the transaction sees a job with this id, including one that it has added itself. */
+  has?(transaction: SqlTransaction, queue: string, id: string): Promise<boolean | undefined>
   /** Returns false if the engine cannot join SQL transactions. If this member is absent, it can. */
   isSupported?(): Promise<boolean>
 }

@@ -11,13 +11,23 @@ export interface DumpCall {
 
 /** A connection that holds a snapshot of a store for `pg_dump`. */
 export interface DumpSource {
-  /** Takes the snapshot, which lasts until `close`. */
-  snapshot(): Promise<DumpCall>
+  /** Takes the snapshot, which lasts until `close`. A second call saves our tables in other schemas, if there are any. */
+  snapshot(): Promise<readonly DumpCall[]>
   close(): Promise<void>
 }
 
 /** libpq refuses parameters that it does not know. */
 const libpqParameters = /^(host|port|user|options|sslmode|sslcert|sslkey|sslrootcert)$/
+
+/** Those of steps, participants, outboxes, inboxes and guards, whatever their names, if this role can dump them. */
+const tablesOutside = (schema: string): string => `
+select format('%s.%I', relnamespace::regnamespace, relname) as name from pg_class c
+where relkind = 'r' and relpersistence <> 't' and relnamespace <> to_regnamespace('${schema}')
+  and (relname = 'althing_fences' or oid in (select conrelid from pg_constraint where conname ~ '_due_ms_id_key$'))
+  and has_schema_privilege(relnamespace, 'usage') and not row_security_active(oid) and has_table_privilege(oid, 'select')
+  and not exists (
+    select from pg_depend join pg_sequence on seqrelid = objid where refobjid = c.oid and not has_table_privilege(objid, 'select')
+  )`
 
 export async function openDumpSource(world: World, url: string): Promise<DumpSource> {
   const [opened, closing] = [createDeferred<DumpSource>(), createDeferred<void>()]
@@ -31,7 +41,13 @@ export async function openDumpSource(world: World, url: string): Promise<DumpSou
         )
         const { rows } = await query('select pg_export_snapshot() as id')
         const { args, env } = connectionOf(url)
-        return { args: [...args, `--schema=${schema}`, `--snapshot=${String(rows[0]?.['id'])}`], env }
+        const tables = (await query(tablesOutside(schema))).rows.map(({ name }) => `--table=${String(name)}`)
+        // With `--table`, pg_dump ignores `--schema`.
+        const parts = [[`--schema=${schema}`], tables].filter((part) => part.length > 0)
+        return parts.map((part) => ({
+          args: [...args, ...part, `--snapshot=${String(rows[0]?.['id'])}`],
+          env,
+        }))
       },
       close() {
         closing.resolve()

@@ -12,7 +12,7 @@ const factsQuery = `select pg_backend_pid() as pid,
   current_setting('autovacuum') = 'on' as vacuums,
   coalesce(has_schema_privilege(to_regnamespace($1), 'usage'), has_database_privilege(current_database(), 'create')) and not exists (
     select from pg_class c, unnest('{select,insert,update,delete}'::text[]) privilege
-    where relnamespace = to_regnamespace($1) and relkind = 'r' and relname not like '%migrations' and not has_table_privilege(c.oid, privilege)
+    where relnamespace = to_regnamespace($1) and relkind = 'r' and relname !~ 'migrations$|^althing_' and not has_table_privilege(c.oid, privilege)
   ) as permitted,
   (select bool_or(proname = 'apply_txn') and not bool_or(proname = 'late_batch') from pg_proc where pronamespace = to_regnamespace($1)) as outdated,
   (select string_agg(name, ', ') from (

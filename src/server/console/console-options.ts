@@ -27,6 +27,12 @@ export interface MountConsoleOptions<Native> extends ConsoleOptions {
   readonly user?: (request: Native) => string | undefined
 }
 
+/** Options for a console behind a `fetch` handler. */
+export interface FetchConsoleOptions<Native = Request> extends MountConsoleOptions<Native> {
+  /** The console's path in the URLs that the handler receives, such as `'/admin/althing'`. */
+  readonly path: string
+}
+
 /** Options for a console on its own port. */
 export interface ServeConsoleOptions extends ConsoleOptions {
   /** The `host:port` to listen on. Port 0 picks a free one. Default: `'127.0.0.1:7500'`. */

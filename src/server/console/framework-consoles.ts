@@ -4,7 +4,7 @@ import type { FastifyInstance } from 'fastify'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { streamedBody } from '../http/request-body.ts'
 import type { Visitor } from './console-guard.ts'
-import type { MountConsoleOptions } from './console-options.ts'
+import type { FetchConsoleOptions, MountConsoleOptions } from './console-options.ts'
 import { MountedConsole, type MountedRequest } from './mounted-console.ts'
 
 /** The parts of Fastify's request that `authorize` can use without a type annotation. */
@@ -147,6 +147,34 @@ export function honoConsole<Native extends HonoLikeContext = HonoLikeContext>(
       outgoing: (context.env as { readonly outgoing?: ServerResponse } | undefined)?.outgoing,
       body: async () => (request.bodyUsed ? new Uint8Array(await context.req.arrayBuffer()) : request.body),
     })
+  }
+}
+
+/**
+ * Creates a `fetch` handler that serves the console, for Next.js and other frameworks with web requests. Handlers
+ * share one console, so you can create one at every hot reload, or for every request.
+ * @throws `invalid-argument` if `authorize` or `path` is missing, or an option is invalid.
+ *
+ * @example
+ * ```ts
+ * import { fetchConsole } from 'althing/console'
+ * declare function isAdmin(request: Request): boolean
+ * const handle = fetchConsole({ althing, path: '/admin/althing', authorize: isAdmin })
+ * ```
+ */
+export function fetchConsole<Native extends Request = Request>(
+  options: FetchConsoleOptions<Native>,
+): (request: Native) => Promise<Response> {
+  const { path, ...rest } = { ...options }
+  if (typeof path !== 'string' || !/^\/[^*?#]*$/.test(path))
+    throw invalidArgument('path', path, "a path such as '/admin/althing'")
+  const base = new URL(`http://console${path}`).pathname.replace(/\/*$/, '/')
+  const mounted = MountedConsole.shared(rest)
+  return async (request) => {
+    if (!`${new URL(request.url).pathname}/`.startsWith(base))
+      return new Response(`The console's path is ${path}.\n`, { status: 404 })
+    const asked = { request, target: request.url, base, outgoing: undefined, body: async () => request.body }
+    return await mounted.answer(await mounted.visitorOf(request, rest), asked)
   }
 }
 

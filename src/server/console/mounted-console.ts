@@ -5,6 +5,7 @@ import { lateModule } from '../../core/base/late-module.ts'
 import type { OpenedStore } from '../../core/block/opened-store.ts'
 import { type AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { AskedRoute } from '../http/access/http-access.ts'
+import { bareMounts } from '../http/console-files.ts'
 import { httpStatusOf } from '../http/http-status.ts'
 import type { Visitor } from './console-guard.ts'
 import type { MountConsoleOptions } from './console-options.ts'
@@ -30,26 +31,29 @@ export class MountedConsole<Native> {
   readonly #admitted = new WeakMap<Request, { readonly visitor: Visitor; readonly isParsed: boolean }>()
   #console: Promise<StoreConsole> | undefined
   #closing: Promise<void> | undefined
+  #sharedAs: string | undefined
+
+  /** One console for each store and settings. Each user passes its own options to {@link visitorOf}. */
+  static shared<Native>(options: MountConsoleOptions<Native>): MountedConsole<Native> {
+    const settings = `${options.readOnly} ${options.alerts}`
+    for (const each of checkedStoreOf(options).attached)
+      if (each instanceof MountedConsole && each.#sharedAs === settings) return each
+    const mounted = new MountedConsole(options)
+    mounted.#sharedAs = settings
+    return mounted
+  }
 
   /** Throws `invalid-argument`. */
   constructor(options: MountConsoleOptions<Native>) {
-    this.#opened = openedStoreOf(options, ['authorize', 'user'])
-    const { authorize, user } = options
-    if (typeof authorize !== 'function')
-      throw invalidArgument(
-        'authorize',
-        authorize,
-        'a function that returns true for requests that may use the console',
-      )
-    if (user !== undefined && typeof user !== 'function') throw invalidArgument('user', user, 'a function')
+    this.#opened = checkedStoreOf(options)
     this.#options = options
     this.#opened.attached.add(this)
     if (this.#opened.parts.world.isSimulated !== true) this.#startEarly()
   }
 
   /** `undefined`: the application refuses the caller. Rejects with what its functions throw. */
-  async visitorOf(native: Native): Promise<Visitor | undefined> {
-    const { authorize, user, readOnly = false } = this.#options
+  async visitorOf(native: Native, options = this.#options): Promise<Visitor | undefined> {
+    const { authorize, user, readOnly = false } = options
     const permission = await authorize(native)
     if (permission !== true && permission !== 'read-only') return undefined
     return {
@@ -68,9 +72,11 @@ export class MountedConsole<Native> {
     const segments = path.split('/').slice(1)
     const rest = segments.slice(asked.base.split('/').filter(Boolean).length)
     // The page's links are relative. So is this redirect, because a proxy may have removed a prefix.
-    if (rest.length === 0)
+    // Without a Node.js server in sight, the framework may be one that redirects back, as Next.js does.
+    if (rest.length === 0 && asked.outgoing !== undefined)
       return new Response(null, { status: 302, headers: { Location: `./${segments.at(-1)}/${query}` } })
     const request = await this.#requestOf(`http://console/${rest.join('/')}${query}`, visitor, asked)
+    if (rest.length === 0) bareMounts.set(request, segments.at(-1) ?? '.')
     const { fetch } = await this.#started()
     const response = await detached(() => fetch(request, { outgoing: asked.outgoing }))
     // Shared caches must not bypass `authorize`, and compression middleware must not buffer event streams.
@@ -108,6 +114,8 @@ export class MountedConsole<Native> {
   async #requestOf(url: string, visitor: Visitor, asked: MountedRequest): Promise<Request> {
     const { method, signal } = asked.request
     const headers = new Headers([...asked.request.headers])
+    // Next.js would compress a compressed reply again.
+    if (asked.outgoing === undefined) headers.delete('accept-encoding')
     const given = method === 'GET' || method === 'HEAD' ? null : await asked.body()
     const isParsed = given !== null && 'parsed' in given
     const body = isParsed ? JSON.stringify(given.parsed) : given
@@ -130,6 +138,19 @@ export class MountedConsole<Native> {
       )
     return visitor
   }
+}
+
+function checkedStoreOf(options: MountConsoleOptions<never>): OpenedStore {
+  const opened = openedStoreOf(options, ['authorize', 'user'])
+  const { authorize, user } = options
+  if (typeof authorize !== 'function')
+    throw invalidArgument(
+      'authorize',
+      authorize,
+      'a function that returns true for requests that may use the console',
+    )
+  if (user !== undefined && typeof user !== 'function') throw invalidArgument('user', user, 'a function')
+  return opened
 }
 
 function errorReply(error: AlthingError): Response {

@@ -33,6 +33,9 @@ In a bundled application: mark the package althing as external.
 The API is here all the same: /docs lists it.
 `
 
+/** Requests for a mount point without its trailing slash, with the last segment of their URL. */
+export const bareMounts = new WeakMap<Request, string>()
+
 export type ConsoleMode = 'standalone' | 'mounted'
 
 /** Serves the files of the console, and its page for every other path. */
@@ -56,12 +59,13 @@ export class ConsoleFiles {
     const page = await this.#read('index.html')
     return page === undefined
       ? textReply(404, notBuilt)
-      : fileReply('index.html', this.#placed(page, path), request)
+      : fileReply('index.html', this.#placed(page, path, bareMounts.get(request)), request)
   }
 
   /** The page's links are relative to the console's root, wherever that is mounted. */
-  #placed(page: Buffer, path: string): Buffer {
-    const root = '../'.repeat(Math.max(0, path.split('/').length - 2)) || './'
+  #placed(page: Buffer, path: string, mount: string | undefined): Buffer {
+    const here = mount === undefined ? './' : `./${mount.replaceAll(/["$&]/g, encodeURIComponent)}/`
+    const root = '../'.repeat(Math.max(0, path.split('/').length - 2)) || here
     const mode = this.#mode === undefined ? '' : ` data-mode="${this.#mode}"`
     return Buffer.from(page.toString().replaceAll('="./', `="${root}`).replace('<html', `<html${mode}`))
   }

@@ -123,6 +123,10 @@ export class SkippingJobs implements SagaJobs {
     this.#look()
   }
 
+  async stop(queue: string): Promise<void> {
+    this.#handlers.delete(queue)
+  }
+
   awaiting<End>(path: string, end: Promise<End>, replyKey?: string): Promise<End> {
     const stuck = createDeferred<never>()
     const caller = { path, replyKey, isTest: inTest.getStore() === true, reject: stuck.reject }

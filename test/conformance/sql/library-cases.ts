@@ -93,6 +93,33 @@ export function testJoining<T extends SqlTransaction>(server: () => PostgresServ
     expect(seen).toEqual([awkward])
   })
 
+  test('signals follow the commit, in order, even that of the start', async () => {
+    const s = await scene(server(), connect)
+    await using althing = await open(server().url, { timeout: '1m' })
+    const order = althing.workflows.saga(s.name, async (saga) => [
+      await saga.waitFor('go'),
+      await saga.waitFor('go'),
+      await saga.waitFor('go'),
+    ])
+    await s.transact(async (transaction) => {
+      await order.start(null, { id: '1', transaction })
+      for (const value of [1, 2]) await order.signal('1', 'go', value, { transaction })
+    })
+    const send = (transaction: T, value: string) => order.signal('1', 'go', value, { transaction })
+    await expect(s.transact((each) => send(each, 'never').then(rollBack))).rejects.toThrow('rolled back')
+    await s.transact((each) => send(each, awkward))
+    expect(await order.result('1')).toEqual([1, 2, awkward])
+  })
+
+  test('a table moves to the chosen schema with its rows', async () => {
+    const s = await scene(server(), connect)
+    const [{ transactions }, source] = [await opened(), (s.database?.source ?? s.pool) as pg.Pool]
+    const isNew = async (schema?: string) =>
+      await (await transactions.inbox(postgres(source, { schema }), { table: s.name })).once('1', () => {})
+    expect([await isNew(), await isNew('ours'), await isNew()]).toEqual([true, false, false])
+    expect(await server().query(`table ours.${s.name}`)).toHaveLength(1)
+  })
+
   test("jobs, outbox and inbox follow the commit, under a tenant's role and search_path", async () => {
     const s = await scene(server(), connect)
     await using althing = await open(server().url, { timeout: '1m' })

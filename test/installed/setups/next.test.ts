@@ -1,4 +1,4 @@
-// The Next.js app of docs/start/setups.md.
+// A Next.js app on a `file:` store, with Althing external and bundled.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { rmSync } from 'node:fs'
@@ -10,8 +10,23 @@ import { removeScratchFolders } from '../../processes/support/scratch-folder.ts'
 import { env, run } from '../user-folder.ts'
 import { documentedFiles, projectWith, writeFiles } from './projects.ts'
 
-const files = documentedFiles('next.config.mjs', 'app/greetings.js', 'app/greet/route.js')
-const next = ['NEXT_TELEMETRY_DISABLED=1', process.execPath, 'node_modules/next/dist/bin/next']
+const files = {
+  ...documentedFiles('lib/althing.js'),
+  'next.config.mjs': "export default { serverExternalPackages: ['althing'] }",
+  'app/greet/route.js': `import { getAlthing } from '../../lib/althing.js'
+let worker
+export async function POST() {
+  const queue = (await getAlthing()).queues.open('greetings')
+  worker ??= queue.process(({ data }) => 'hello, ' + data, { replace: true })
+  return new Response(await (await queue.add('ada')).result())
+}`,
+}
+const next = [
+  'NEXT_TELEMETRY_DISABLED=1',
+  'DATABASE_URL=file:./data',
+  process.execPath,
+  'node_modules/next/dist/bin/next',
+]
 const patiently = { timeout: 4 * waitTimeoutMs, interval: 500 }
 
 let folder: string
@@ -47,7 +62,7 @@ describe.each([
     writeFiles(folder, app)
     const greet = await serve('dev')
     await expect.poll(greet, patiently).toBe('hello, ada')
-    writeFiles(folder, { 'app/greetings.js': files['app/greetings.js']?.replace('hello', 'welcome') ?? '' })
+    writeFiles(folder, { 'app/greet/route.js': files['app/greet/route.js'].replace('hello', 'welcome') })
     await expect.poll(greet, patiently).toBe('welcome, ada')
     expect(new Set(await Promise.all(Array.from({ length: 20 }, greet)))).toEqual(new Set(['welcome, ada']))
   })

@@ -22,7 +22,8 @@ export function writeFiles(folder: string, files: Readonly<Record<string, string
 
 /** The code blocks that begin with these file names. */
 export function documentedFiles(...names: readonly string[]): Record<string, string> {
-  const blocks = [...readText('docs/start/setups.md').matchAll(/```js\n\/\/ (\S+)\n([^]*?)```/g)]
+  const pages = readText('docs/start/setups.md') + readText('docs/start/nextjs.md')
+  const blocks = [...pages.matchAll(/```js\n\/\/ (\S+)\n([^]*?)```/g)]
   return Object.fromEntries(
     names.map((name) => {
       const code = blocks.find(([, shown]) => shown === name)?.[2]

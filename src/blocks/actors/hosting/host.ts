@@ -305,7 +305,8 @@ export class Host implements ActorHost, LocalHost {
   }
 }
 
-function settingsOf(options: ActorHostOptions): Settings {
+/** Throws `invalid-argument`. */
+export function settingsOf(options: ActorHostOptions): Settings {
   assertKnownOptions(options, [
     'listen',
     'advertise',
@@ -315,6 +316,7 @@ function settingsOf(options: ActorHostOptions): Settings {
     'awakeMax',
     'linger',
     'deliveryLinger',
+    'replace',
     'signal',
   ])
   const { listen, advertise, instance, ttl = '5s', idle = '1m', awakeMax = 100_000 } = options

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import { assertKnownOptions, replaces } from '../../../core/contracts/known-options.ts'
 import { detached } from '../../../core/base/async-context.ts'
 import { withDefaults } from '../../../core/base/with-defaults.ts'
 import type { HttpAnswer, HttpClient } from '../../../core/contracts/http-client.ts'
@@ -36,6 +36,8 @@ export interface ServiceClientOptions {
   readonly rules?: PolicyRules
   /** Options for load balancing across the service's instances. */
   readonly balancer?: BalancerOptions
+  /** Replaces a client that has different options, as a hot reload needs. Default false: that fails with `conflict`. */
+  readonly replace?: boolean
 }
 
 const callDefaults = {
@@ -77,13 +79,14 @@ export class CallService extends Service {
     options: ServiceClientOptions = {},
   ): ServiceClient<Api> {
     this.assertOpen()
-    assertKnownOptions(options, ['rules', 'balancer'])
+    assertKnownOptions(options, ['rules', 'balancer', 'replace'])
     const known = this.#clients.get(service)
     const rules: PolicyRules = withDefaults(callDefaults, options.rules ?? {})
     const balancing: BalancerOptions = withDefaults({}, options.balancer ?? {})
     const given = { rules, balancing }
-    if (known !== undefined) {
-      const isAsked = Object.values(options).some((option) => option !== undefined)
+    const replace = replaces(options) && !isDeepStrictEqual(known?.given, given)
+    if (known !== undefined && !replace) {
+      const isAsked = [options.rules, options.balancer].some((option) => option !== undefined)
       if (isAsked && !isDeepStrictEqual(known.given, given))
         throw refusal(
           'conflict',
@@ -93,7 +96,7 @@ export class CallService extends Service {
     }
     registryName('service', service)
     assertBalancerOptions(balancing)
-    const policy = this.#resilience.policy(`calls.${service}`, rules)
+    const policy = this.#resilience.policy(`calls.${service}`, rules, { replace })
     let balancer: Promise<ServiceBalancer> | undefined
     const client = new ServiceClient<ServiceApi>(service, {
       world: this.world,

@@ -48,6 +48,15 @@ export function testSql<Connection>(databaseOf: () => SqlDatabase<Connection>) {
     expect(await party.undecided?.()).toEqual([{ id: 'open', attempt: 1 }])
   })
 
+  test('a dropped table comes back', async () => {
+    const database = databaseOf()
+    const inbox = await (await opened()).transactions.inbox(database, { table: 'dropped' })
+    for (const id of ['before the first use', 'later']) {
+      await database.transaction((connection) => database.query(connection, 'drop table dropped'))
+      expect([await inbox.once(id, () => {}), await inbox.once(id, () => {})]).toEqual([true, false])
+    }
+  })
+
   test('a step of a saga and its compensation take effect once, wherever the worker crashes', async () => {
     const database = databaseOf()
     const { add, read } = await booksIn(database)

@@ -1,5 +1,6 @@
 // The user's own database, through the client that the user has. We load no driver.
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import { warnOfUnknownOptions } from '../../../core/contracts/known-options.ts'
 import {
   isSqlTransaction,
   queryThrough,
@@ -19,6 +20,8 @@ export interface SqlDatabase<Connection> {
   readonly dialect: 'postgres' | 'mysql' | 'sqlite'
   /** The pool or ORM instance that was passed to `postgres`. Omit it in an adapter of your own. */
   readonly source?: object
+  /** The `schema` that was passed to `postgres`. */
+  readonly schema?: string
   /** Runs a SQL statement. Use `?` as the placeholder for each value. */
   query<Row = never>(
     connection: Connection,
@@ -38,6 +41,16 @@ export interface SqlDatabase<Connection> {
     work: (connection: Connection) => T | Promise<T>,
     options?: SqlTransactionSettings,
   ): Promise<T>
+}
+
+/** Options for the `postgres` adapter. */
+export interface SqlDatabaseOptions {
+  /**
+   * The schema for Althing's tables in this database, where your migrations leave them alone. Existing tables move
+   * there. Default: outboxes and inboxes follow the `search_path`, and new tables of steps and participants go to
+   * the schema `althing` if it exists.
+   */
+  readonly schema?: string
 }
 
 /** A connection from the `pg` package. */
@@ -102,16 +115,31 @@ type Query<Connection> = (
  */
 export function postgres<Database extends Orm & { readonly connect?: undefined }>(
   database: Database,
+  options: SqlDatabaseOptions,
+): SqlDatabase<TransactionOf<Database>>
+/** Adapts an ORM or a postgres.js instance, with the default options. */
+export function postgres<Database extends Orm & { readonly connect?: undefined }>(
+  database: Database,
 ): SqlDatabase<TransactionOf<Database>>
 /**
  * Adapts a `pg` pool for outboxes, inboxes, participants and SQL steps.
  * @throws `invalid-argument` for a single client.
  */
+export function postgres(
+  pool: { connect(): Promise<PooledPostgres> },
+  options: SqlDatabaseOptions,
+): SqlDatabase<PostgresConnection>
+/** Adapts a `pg` pool, with the default options. */
 export function postgres(pool: { connect(): Promise<PooledPostgres> }): SqlDatabase<PostgresConnection>
-export function postgres(source: object): SqlDatabase<unknown> {
+export function postgres(source: object, options?: SqlDatabaseOptions): SqlDatabase<unknown> {
+  // `pools.map(postgres)` passes an index.
+  warnOfUnknownOptions(Object(options), ['schema'])
+  const schema = options?.schema
+  if (schema !== undefined && !(typeof schema === 'string' && /^[a-z_][a-z\d_]{0,62}$/.test(schema)))
+    throw invalidArgument('schema', schema, "up to 63 lower-case letters, digits and '_'")
   const pool = source as Parameters<typeof onPool>[0]
   if (typeof pool?.connect === 'function' && !('connectionParameters' in pool))
-    return { ...onPool(pool), source }
+    return { ...onPool(pool), source, schema }
   const opener = openers[sqlLibraryOf(source) ?? 'pg']
   if (opener === undefined || isSqlTransaction(source))
     throw invalidArgument(
@@ -122,6 +150,7 @@ export function postgres(source: object): SqlDatabase<unknown> {
   return {
     dialect: 'postgres',
     source,
+    schema,
     query: (connection, sql, values) => queryThrough(connection as object)(numbered(sql), values),
     transaction: (work, options) => ormTransaction(source, opener, work, options),
     borrow: () =>

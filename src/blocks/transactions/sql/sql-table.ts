@@ -1,11 +1,13 @@
 import { EntryGate } from '../../../core/admission/entry-gate.ts'
 import { backoffMs } from '../../../core/base/backoff.ts'
+import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { AlthingError, invalidArgument } from '../../../core/contracts/errors.ts'
 import { joinTransaction, sqlFailureOf, type SqlResult } from '../../../core/contracts/sql-transaction.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { withinTime } from '../within-time.ts'
 import type { SqlDatabase, SqlValue } from './sql-database.ts'
+import { placeTable } from './table-schema.ts'
 import type { SqlTransactionSettings } from './transaction-options.ts'
 
 export interface TableOptions {
@@ -34,6 +36,14 @@ interface Settings {
   readonly path: string
 }
 
+/** Shared by the variants of one table. */
+interface Place {
+  /** The full name, if the table is in our own schema. */
+  home?: string
+  columns?: string
+  repair?: Promise<unknown>
+}
+
 const types = {
   postgres: { SERIAL: 'bigserial primary key', TEXT: 'text' },
   mysql: { SERIAL: 'bigint auto_increment primary key', TEXT: 'longtext' },
@@ -42,12 +52,13 @@ const types = {
 
 /** A table of ours in the user's database. Each has the columns `id` and `due_ms`, with an index on the time. In statements its name is `TABLE`. */
 export class SqlTable<Connection> {
-  readonly name: string
+  readonly #name: string
   readonly #unqualifiedName: string
   readonly database: SqlDatabase<Connection>
   readonly world: World
   /** The settings under which each open transaction added its row. */
   readonly #settings = new WeakMap<object, Settings>()
+  #place: Place = {}
   #prunedMs = -Infinity
   #hasTimeout = false
   /** Until then, the database counts as slow rather than silent. */
@@ -65,12 +76,16 @@ export class SqlTable<Connection> {
     this.world = world
     this.database = database
     this.#unqualifiedName = name
-    this.name = schema === undefined ? name : `${schema}.${name}`
+    this.#name = schema === undefined ? name : `${schema}.${name}`
+  }
+
+  get name(): string {
+    return this.#place.home ?? this.#name
   }
 
   /** The same table for a background loop: {@link alone} gives up after 10 seconds, or 30 on a slow database. */
   withTimeout(): SqlTable<Connection> {
-    const table = new SqlTable(this.world, this.database, this.name)
+    const table = this.#variant()
     table.#hasTimeout = true
     return table
   }
@@ -81,7 +96,13 @@ export class SqlTable<Connection> {
     const { rows } = await this.alone<{ schema: string }>(
       "select relnamespace::regnamespace::text as schema from pg_class where oid = to_regclass('TABLE')",
     )
-    return new SqlTable(this.world, this.database, this.name, rows[0]?.schema)
+    return this.#variant(this.#place.home === undefined ? rows[0]?.schema : undefined)
+  }
+
+  #variant(schema?: string): SqlTable<Connection> {
+    const table = new SqlTable(this.world, this.database, this.#unqualifiedName, schema)
+    table.#place = this.#place
+    return table
   }
 
   /** Another schema's table of this name, if the transaction's `search_path` finds one first. Call it on a qualified table. */
@@ -109,27 +130,51 @@ export class SqlTable<Connection> {
     const { dialect } = this.database
     const typed = columns.replace(/SERIAL|TEXT/g, (type) => types[dialect][type as 'SERIAL' | 'TEXT'])
     const suffix = dialect === 'mysql' ? ' engine InnoDB character set utf8mb4 collate utf8mb4_bin' : ''
+    const definition = `(${typed}, due_ms bigint not null, unique (due_ms, id))${suffix}`
+    const { database } = this
+    this.#place.columns = columns
+    if (database.source) this.#place.home = await placeTable(this, this.#unqualifiedName, definition)
+    const run = (sql: string) => database.transaction((connection) => database.query(connection, sql, []))
     const exists = (): Promise<boolean> =>
-      this.alone('select id, due_ms from TABLE where 1 = 0').then(
+      run(`select id, due_ms from ${this.name} where 1 = 0`).then(
         () => true,
         () => false,
       )
     if (await exists()) return this
-    await this.alone(
-      `create table if not exists TABLE (${typed}, due_ms bigint not null, unique (due_ms, id))${suffix}`,
-    ).catch(async (error: unknown) => {
+    await run(`create table if not exists ${this.name} ${definition}`).catch(async (error: unknown) => {
       // In PostgreSQL, one of two that create it at the same moment fails.
       if (!(await exists())) throw error
     })
     return this
   }
 
-  query<Row = never>(connection: Connection, sql: string, ...values: SqlValue[]): Promise<SqlResult<Row>> {
-    return this.database.query(
-      connection,
-      sql.replaceAll('TABLE', () => this.name),
-      values,
-    )
+  async query<Row = never>(
+    connection: Connection,
+    sql: string,
+    ...values: SqlValue[]
+  ): Promise<SqlResult<Row>> {
+    const text = sql.replaceAll('TABLE', () => this.name)
+    try {
+      return await this.database.query(connection, text, values)
+    } catch (error) {
+      // Not awaited: the caller may hold the pool's last connection.
+      if (isMissing(error)) this.#repair()
+      throw error
+    }
+  }
+
+  /** Finds a table that has moved, or creates one that a migration has dropped. */
+  #repair(): void {
+    const place = this.#place
+    const { columns } = place
+    if (columns === undefined || place.repair !== undefined) return
+    const subject = { table: this.name }
+    const text =
+      'a SQL table of Althing was dropped or moved; if its rows are lost, work may repeat or be missing'
+    place.repair = withinTime(this.world, backgroundTimeoutMs.slow, undefined, () => this.create(columns))
+      .then(() => this.world.logger.log('warn', text, subject))
+      .catch((error: unknown) => reportFailure(this.world, 'could not create a SQL table', error, subject))
+      .finally(() => (place.repair = undefined))
   }
 
   /**
@@ -154,6 +199,13 @@ export class SqlTable<Connection> {
   alone<Row = never>(sql: string, ...values: SqlValue[]): Promise<SqlResult<Row>> {
     const run = (signal?: AbortSignal): Promise<SqlResult<Row>> =>
       this.database.transaction((connection) => this.query<Row>(connection, sql, ...values), { signal })
+    const attempt = () => this.#inTime(run)
+    return attempt().catch((error: unknown) =>
+      isMissing(error) ? Promise.resolve(this.#place.repair).then(attempt) : Promise.reject(error),
+    )
+  }
+
+  #inTime<T>(run: (signal?: AbortSignal) => Promise<T>): Promise<T> {
     if (!this.#hasTimeout) return run()
     const { usual, slow } = backgroundTimeoutMs
     const { clock } = this.world
@@ -202,6 +254,10 @@ export class SqlTable<Connection> {
           }, settings),
         )
       } catch (error) {
+        if (conflicts === 1 && !hasBegun && isMissing(error)) {
+          await this.#place.repair
+          continue
+        }
         const mayRestart = conflicts < conflictsMax && (!hasBegun || settings.isolation !== undefined)
         if (!mayRestart || !conflictStates.includes(sqlFailureOf(error).state)) throw withIsolationHint(error)
         await pause(
@@ -248,6 +304,11 @@ export class SqlTable<Connection> {
   inMs(delayMs: number): number {
     return Math.min(neverMs, Math.round(this.world.clock.wallMs() + delayMs))
   }
+}
+
+function isMissing(error: unknown): boolean {
+  const { state, message } = sqlFailureOf(error)
+  return state === '42P01' || state === '42S02' || message.startsWith('no such table')
 }
 
 function marks(values: readonly unknown[]): string {

@@ -52,6 +52,14 @@ export class StagedJobs implements SqlJobs {
     return reply === null ? undefined : Buffer.from(reply, 'base64')
   }
 
+  async has(transaction: SqlTransaction, queue: string, id: string): Promise<boolean> {
+    const { schema } = this.#calls
+    const number = `select number from ${schema}.job_queues where name = split_part($1::text, '/', 1)`
+    const exists = `(exists (select from ${schema}.job_staged where path = $1::text and delivery is null) or
+      exists (select from ${schema}.jobs where name = (${number}) || '/' || split_part($1::text, '/', 2)))::text`
+    return (await this.#select(transaction, exists, `${queue}/${id}`)) === 'true'
+  }
+
   async #stage(
     transaction: SqlTransaction,
     queue: string,

@@ -1,0 +1,93 @@
+// Migration tools drop the tables in `public` that they do not know, so ours go to another schema where they can.
+// Version 0.3 looks only along the `search_path`, and finds a view there. See docs/decisions/0129-sql-tables-leave-public.md.
+import { sqlFailureOf, sqlLibraryOf } from '../../../core/contracts/sql-transaction.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import type { SqlDatabase } from './sql-database.ts'
+
+/** Applications name the other tables in their own SQL, such as grants, so those move only by option. */
+const privateTables = ['althing_steps', 'althing_branches']
+
+/** Tells a table that we have placed from that of a pool whose `search_path` names our schema. */
+const mark = 'Placed here by Althing'
+
+interface Found {
+  /** The `relkind` of the relation that the `search_path` finds, or `home` for the table in our schema. */
+  readonly visible: string | null
+  /** Whether this role may use the table in our schema. Null if there is none. */
+  readonly usable: boolean | null
+  /** Whether this role may create tables in our schema. Null if there is none. */
+  readonly writable: boolean | null
+  readonly current: string | null
+  /** A statement for each privilege on the visible table, unless a view would bypass its row security. */
+  readonly grants: string | null
+}
+
+/** Creates or moves a PostgreSQL table, and returns its full name. `undefined`: it belongs on the `search_path`. */
+export async function placeTable<Connection>(
+  { database, world }: { readonly database: SqlDatabase<Connection>; readonly world: World },
+  name: string,
+  definition: string,
+): Promise<string | undefined> {
+  const { schema = 'althing' } = database
+  const [home, isChosen] = [`"${schema}".${name}`, database.schema !== undefined]
+  const inspect = async (connection: Connection): Promise<Found> =>
+    (await database.query<Found>(connection, inspection(schema, name, isChosen))).rows[0] as Found
+  const plan = ({ visible, usable, writable, current, grants }: Found): string[] => {
+    const prepare = writable === null ? [`create schema "${schema}"`] : []
+    const alias =
+      current === schema ? [] : [`create view ${name} as table ${home}`, ...(grants?.split('\n') ?? [])]
+    const marked = (sql: string) => [...prepare, sql, `comment on table ${home} is '${mark}'`]
+    if (visible === 'r' && usable) return [...merge(name, home, definition), ...alias]
+    if (visible === 'r' && isChosen)
+      return [...marked(`alter table ${name} set schema "${schema}"`), ...alias]
+    if (visible !== null) return []
+    if (usable !== null) return isChosen ? [] : alias
+    const create = marked(`create table ${home} ${definition}`)
+    if (isChosen) return create
+    return writable && privateTables.includes(name) ? [...create, ...alias] : []
+  }
+  const arrange = async (connection: Connection): Promise<void> => {
+    await database.query(connection, "select 1 from pg_advisory_xact_lock(hashtext('althing_tables'))")
+    // Writers queue behind a statement that waits for the table.
+    await database.query(connection, "set local lock_timeout = '2s'")
+    for (const sql of plan(await inspect(connection))) await database.query(connection, sql)
+  }
+  let found = await database.transaction(inspect)
+  // A pool with a schema of its own, such as a tenant's, keeps its own tables.
+  if (!isChosen && found.current !== 'public') return undefined
+  let failure: unknown
+  if (plan(found).length > 0) {
+    failure = await database
+      .transaction(arrange, { isolation: 'read committed' })
+      .catch((error: unknown) => error)
+    found = await database.transaction(inspect)
+  }
+  if (found.usable ? found.visible !== 'r' : found.usable === false && found.visible === null) return home
+  // A second table would split the rows, and the user has ruled out `public`.
+  if (failure !== undefined && (found.usable || (isChosen && found.visible === null))) throw failure
+  const text =
+    "migrations may drop a table of Althing; postgres(db, { schema: 'althing' }) lets its owner move it"
+  const isAtRisk = isChosen || /Drizzle|Prisma/.test(`${sqlLibraryOf(database.source)}`)
+  if (isAtRisk && found.visible !== 'v')
+    world.logger.log('warn', text, { table: name, error: failure && sqlFailureOf(failure).message })
+  return undefined
+}
+
+function inspection(schema: string, name: string, isChosen: boolean): string {
+  return `select case when v.oid = h.oid then 'home' else v.relkind::text end as visible, current_schema()::text as current,
+  case when h.oid is not null then has_schema_privilege(n.oid, 'usage') and has_table_privilege(h.oid, 'select, insert') end as usable,
+  has_schema_privilege(n.oid, 'create') as writable,
+  (select string_agg(format('grant %s on ${name} to %s', privilege_type, case grantee when 0 then 'public' else grantee::regrole::text end), chr(10))
+    from aclexplode(v.relacl) where not v.relrowsecurity) as grants
+from (select) one left join pg_class v on v.oid = to_regclass('${name}') left join pg_namespace n on nspname = '${schema}'
+left join pg_class h on h.relnamespace = n.oid and h.relname = lower('${name}')
+  and (${isChosen} or obj_description(h.oid, 'pg_class') = '${mark}') and exists (select from pg_attribute where attrelid = h.oid and attname = 'due_ms')`
+}
+
+/** Takes over the table that a process of version 0.3 created while there was no view. */
+function merge(name: string, home: string, definition: string): string[] {
+  const columns = definition.match(/\w+(?= (varchar|text|integer|bigint))/g)?.join(', ')
+  const order = definition.includes('serial') ? 'order by seq' : ''
+  const copy = `insert into ${home} (${columns}) select ${columns} from ${name} ${order} on conflict do nothing`
+  return [`lock table ${name}`, copy, `drop table ${name}`]
+}

@@ -1,0 +1,51 @@
+// A signal in a user's SQL transaction travels as two jobs, and its key lets only one of them deliver it. One goes ahead
+// of the saga's own jobs, so that no timeout overtakes it. The other runs beside them, and reaches a saga during a step.
+import { textFromBytes } from '../../core/base/bytes.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import type { SqlTransaction } from '../../core/contracts/sql-jobs.ts'
+import type { WriteOptions } from '../../core/contracts/store.ts'
+import { type SagaJobs, type StagedJob, stagedJobOf, type StagedSignal } from './saga-jobs.ts'
+import type { SagaParts } from './saga-parts.ts'
+import { keys, placeOf, type SagaRecord, unknownSaga } from './saga-record.ts'
+import { sendSignal, sentIdOf, type SignalOutcome } from './signals.ts'
+
+/** The outcome is that of the saga as the transaction sees it. Throws `not-found`. */
+export async function stageSignal(
+  jobs: Required<SagaJobs>,
+  transaction: SqlTransaction,
+  staged: StagedSignal,
+  options: WriteOptions,
+): Promise<SignalOutcome> {
+  const { path, signal } = staged
+  const { sql, queue } = jobs.sqlOf(signal.queue)
+  const read = (key: string) => sql.readKey(transaction, key)
+  const stored = async (): Promise<SagaRecord['state'] | undefined> => {
+    const record = (await read(keys.open + path)) ?? (await read(keys.ended + path))
+    return record && (JSON.parse(textFromBytes(record)) as SagaRecord).state
+  }
+  let state = await stored()
+  // Without the job of a staged start, a worker may just have stored the record.
+  state ??= (await sql.has?.(transaction, queue, stagedJobOf(path))) ? 'running' : await stored()
+  if (await read(keys.sent + sentIdOf(path, signal.name, signal.key))) return 'duplicate'
+  if (state === undefined) throw unknownSaga(path)
+  if (state !== 'running') return 'ended'
+  return (await jobs.stageJobs(transaction, staged, jobsOf(staged), options)) ? 'accepted' : 'duplicate'
+}
+
+export async function deliverStagedSignal(parts: SagaParts, staged: StagedSignal): Promise<void> {
+  const { path, signal } = staged
+  const outcome = await sendSignal(parts, path, { ...signal, isStaged: true }).catch((error: unknown) =>
+    isAlthingError(error, 'not-found') ? 'ended' : Promise.reject(error),
+  )
+  const text = 'a workflow ended before a signal from a SQL transaction reached it; dropping the signal'
+  if (outcome === 'ended') parts.world.logger.log('warn', text, { ...placeOf(path), signal: signal.name })
+  await Promise.all(jobsOf(staged).map(({ id }) => parts.jobs.remove(signal.queue, id)))
+}
+
+function jobsOf({ path, signal }: StagedSignal): StagedJob[] {
+  const id = sentIdOf(path, signal.name, signal.key)
+  return [
+    { id: `signal-ahead-${id}`, path, priority: 1 },
+    { id: `signal-beside-${id}`, path: `/${path}` },
+  ]
+}

@@ -1,0 +1,214 @@
+// Althing in a database that an application owns, migrates and shares with processes of version 0.3.
+import { execFileSync } from 'node:child_process'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { postgres, type Saga, type SqlTransaction } from '../../src/blocks/transactions/index.ts'
+import { opened } from '../../src/blocks/transactions/sql/sql-cases.test-support.ts'
+import { createDeferred } from '../../src/core/base/deferred.ts'
+import { openDumpSource } from '../../src/engines/postgres/dump-source.ts'
+import { open } from '../../src/index.ts'
+import { readText } from '../architecture/source-tree.ts'
+import { binaryFolder, PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
+import { cachedRelease } from '../processes/support/previous-release.ts'
+import { poolOn } from './sql/library-cases.ts'
+
+const isAbsent = postgresUnavailable() !== undefined
+const schema = 'althing'
+const nothing = () => {}
+let server: PostgresServer
+let databases = 0
+
+beforeAll(async () => {
+  if (!isAbsent) server = await PostgresServer.start()
+})
+afterAll(() => server?.stop())
+
+async function scene() {
+  await server.query(`create database app${++databases}`)
+  const url = Object.assign(new URL(server.url), { pathname: `/app${databases}` }).href
+  const [pool, althing] = [poolOn(url, 4), await open(url, { timeout: '1m' })]
+  onTestFinished(() => althing.close().then(() => pool.end()))
+  const { transactions } = althing
+  return {
+    url,
+    pool,
+    althing,
+    transactions,
+    commit: <T>(work: (transaction: SqlTransaction) => Promise<T>) => postgres(pool).transaction(work),
+    count: async (table: string) => (await pool.query(`table ${table}`)).rowCount,
+    reset: () => pool.query('drop schema public cascade; create schema public'),
+  }
+}
+
+async function openPrevious(url: string) {
+  const release = await cachedRelease('90648135')
+  if ('missing' in release) throw new Error(release.missing)
+  const althing = await ((await import(pathToFileURL(release.entry).href)).open as typeof open)(url)
+  onTestFinished(() => althing.close())
+  return althing
+}
+
+describe.skipIf(isAbsent)('our tables', () => {
+  test('by default, steps survive a reset, and an inbox and an outbox come back', async () => {
+    const { pool, transactions, reset, count, commit } = await scene()
+    const database = postgres(pool)
+    const saga = transactions.saga('pay', (saga) =>
+      saga.transaction('book', database, nothing, { attempts: 1 }),
+    )
+    const [inbox, outbox] = [await transactions.inbox(database), await transactions.outbox('shop', database)]
+    await Promise.all([saga.run(null), inbox.once('1', nothing)])
+    await reset()
+    await saga.run(null)
+    expect(await count('althing.althing_steps')).toBe(2)
+    expect(await inbox.once('2', nothing)).toBe(true)
+    await expect.poll(() => commit((each) => outbox.add(each, { topic: 'mail', data: 1 }))).toBeDefined()
+    await pool.query('drop table althing.althing_steps')
+    await saga.run(null)
+  })
+
+  test("with a schema, rows survive a reset, and a tenant's own table stays apart", async () => {
+    const { url, pool, transactions, reset, count } = await scene()
+    await pool.query('create schema tenant')
+    const tenant = poolOn(`${url}?options=-csearch_path%3Dtenant`)
+    onTestFinished(() => tenant.end())
+    const before = await transactions.inbox(postgres(pool))
+    await before.once('1', nothing)
+    const after = await Promise.all([1, 2, 3].map(() => transactions.inbox(postgres(pool, { schema }))))
+    await reset()
+    for (const inbox of [...after, before]) expect(await inbox.once('1', nothing)).toBe(false)
+    expect(await (await transactions.inbox(postgres(tenant))).once('1', nothing)).toBe(true)
+    expect(await count('tenant.althing_inbox')).toBe(1)
+    expect(() => postgres(pool, { schema: 'a b' })).toThrow('schema')
+  })
+
+  test('a stored table is found without the option or a view', async () => {
+    const { pool, transactions } = await scene()
+    await pool.query(readText('test/compatibility/testdata/placed-outbox.sql'))
+    const outbox = await transactions.outbox('shop', postgres(pool))
+    expect(await outbox.parked()).toMatchObject([{ topic: 'mail', data: 7 }])
+  })
+
+  test('a backup has them, wherever they are', async () => {
+    const { url, pool, althing, transactions } = await scene()
+    await pool.query('create table orders (id int)')
+    await transactions.inbox(postgres(pool, { schema }))
+    await transactions.outbox('shop', postgres(pool), { table: 'mails' })
+    const source = await openDumpSource(althing.world, url)
+    onTestFinished(() => source.close())
+    const dumps = (await source.snapshot()).map(({ args, env }) =>
+      execFileSync(join(binaryFolder()!, 'pg_dump'), args, { env }),
+    )
+    expect(dumps.join().match(/(?<=COPY )(public\.|althing\.althing_)\w+/g)).toEqual([
+      'althing.althing_inbox',
+      'public.mails',
+    ])
+  })
+
+  test('version 0.3 shares them, and loses no message after its view was dropped', {
+    tags: 'long',
+  }, async () => {
+    const { url, pool, transactions, reset, count, commit } = await scene()
+    const old = (await openPrevious(url)).transactions
+    for (const [i, each] of [transactions, old].entries())
+      await each.saga(`pay${i}`, (saga) => saga.transaction('book', postgres(pool), nothing)).run(null)
+    expect(await count('althing.althing_steps')).toBe(2)
+    const outbox = await old.outbox('shop', postgres(pool))
+    const add = (data: number) => commit((each) => outbox.add(each, { topic: 'mail', key: 'ada', data }))
+    await add(1)
+    await pool.query('create role member; grant insert on althing_outbox to member')
+    await transactions.outbox('shop', postgres(pool, { schema }))
+    expect(
+      (await pool.query("select where has_table_privilege('member', 'public.althing_outbox', 'insert')"))
+        .rowCount,
+    ).toBe(1)
+    await add(2)
+    await reset()
+    await old.outbox('shop', postgres(pool))
+    await add(3)
+    await transactions.outbox('shop', postgres(pool, { schema }))
+    await add(4)
+    const sent: unknown[] = []
+    outbox.relay({ to: { send: ({ data }) => sent.push(data) } })
+    await expect.poll(() => sent).toEqual([1, 2, 3, 4])
+  })
+})
+
+describe.skipIf(isAbsent)('a signal in a transaction', () => {
+  const paid = (saga: Saga) => saga.waitFor('paid')
+
+  test('has the outcomes of any other', async () => {
+    const { transactions, commit } = await scene()
+    const order = transactions.saga('order')
+    const send = (key: string) =>
+      commit((transaction) => order.sendSignal('1', 'paid', key, { key, transaction }))
+    await expect(send('a')).rejects.toMatchObject({ code: 'not-found' })
+    await commit((transaction) => order.start(null, { id: '1', transaction }))
+    await expect(order.status('other')).rejects.toThrow()
+    expect([await send('a'), await send('a')]).toEqual(['accepted', 'duplicate'])
+    expect(await transactions.saga('order', paid).result('1')).toBe('a')
+    expect([await send('a'), await send('b')]).toEqual(['duplicate', 'ended'])
+    const elsewhere = (await opened()).workflows.saga('order', paid)
+    await elsewhere.start(null, { id: '1' })
+    await commit(async (transaction) => {
+      await expect(elsewhere.sendSignal('1', 'paid', 1, { transaction })).rejects.toThrow('on PostgreSQL')
+      using warn = vi.spyOn(process, 'emitWarning').mockImplementation(nothing)
+      expect(await elsewhere.signal('1', 'paid', 1, { transaction })).toBe(true)
+      expect(warn.mock.lastCall?.[0]).toContain('takes effect at once')
+    })
+  })
+
+  test('is delivered from its stored form', async () => {
+    const { althing, transactions } = await scene()
+    const order = transactions.saga('order', paid)
+    await order.start(null, { id: '1' })
+    await althing.queues
+      .open('transactions/order')
+      .add(JSON.parse(readText('test/compatibility/testdata/staged-signal.json')))
+    expect(await order.result('1')).toEqual({ cents: 30 })
+  })
+
+  test('reaches a workflow during a step', async () => {
+    const { transactions, commit } = await scene()
+    const [begun, received] = [createDeferred<void>(), createDeferred<unknown>()]
+    const slow = () => {
+      begun.resolve()
+      return received.promise
+    }
+    const order = transactions.saga('order', (saga) =>
+      Promise.all([saga.step('slow', slow), paid(saga).then(received.resolve)]),
+    )
+    await order.start(null, { id: '1' })
+    await begun.promise
+    await commit((transaction) => order.signal('1', 'paid', 30, { transaction }))
+    expect((await order.result('1'))[0]).toBe(30)
+  })
+
+  test('comes before a timeout that passes while no worker runs', { tags: 'long' }, async () => {
+    const { althing, transactions, commit } = await scene()
+    const closed = createDeferred<Promise<void>[]>()
+    const body = (saga: Saga) => {
+      const wait = saga.waitFor('paid', { timeout: '5s' })
+      closed.resolve([order.close()])
+      return wait
+    }
+    const order = transactions.saga('order', body)
+    const result = order.run(null, { id: '1' })
+    await Promise.all(await closed.promise)
+    await commit((transaction) => order.signal('1', 'paid', 30, { transaction }))
+    const dueMs = Date.now() + 5_000
+    await expect.poll(() => althing.world.clock.wallMs()).toBeGreaterThan(dueMs)
+    transactions.saga('order', body, { concurrency: 1 })
+    expect(await result).toBe(30)
+  })
+
+  test('is left to a newer worker by one of version 0.3', { tags: 'long' }, async () => {
+    const { url, transactions, commit } = await scene()
+    const old = (await openPrevious(url)).workflows.saga('order', paid)
+    for (const id of '12') await old.start(null, { id })
+    await commit((transaction) => transactions.saga('order').signal('1', 'paid', 30, { transaction }))
+    await old.signal('2', 'paid', 20)
+    expect(await old.result('2')).toBe(20)
+    expect(await transactions.saga('order', paid).result('1')).toBe(30)
+  })
+})
