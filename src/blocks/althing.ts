@@ -419,6 +419,7 @@ export class Althing {
    */
   close(): Promise<void> {
     this.#closing ??= keepingAlive(this.world, this.#close())
+    this.world.clock.runDuring?.(this.#closing)
     return this.#closing
   }
 

@@ -1,4 +1,6 @@
 import type net from 'node:net'
+import { realImmediate } from './fake-clock.ts'
+import { microtask } from '../core/base/microtask.ts'
 import { formatAddress } from '../core/contracts/address.ts'
 import { AlthingError } from '../core/contracts/errors.ts'
 import {
@@ -90,8 +92,8 @@ export class NodeConnection implements Connection {
 
   handle(handler: ConnectionHandler): void {
     this.#handler = handler
-    if (this.#hasEnded) queueMicrotask(() => handler.closed(this.#error))
-    else setImmediate(() => this.#deliverEarly())
+    if (this.#hasEnded) microtask(() => handler.closed(this.#error))
+    else realImmediate(() => this.#deliverEarly())
   }
 
   /** Called when the connection has ended, whether there is a handler or not. */
@@ -102,7 +104,7 @@ export class NodeConnection implements Connection {
   send(frame: Uint8Array): void {
     if (this.#isClosing || this.#hasEnded) return
     assert(frame.byteLength <= maxFrameBytes, 'the frame is too large', { bytes: frame.byteLength })
-    if (this.#frames.length === 0) setImmediate(() => this.#flush())
+    if (this.#frames.length === 0) realImmediate(() => this.#flush())
     this.#frames.push(frame)
     this.#frameBytes += frameHeaderBytes + frame.byteLength
     if (this.queuedBytes > drainedBytesMin) this.#wasFull = true
@@ -123,7 +125,7 @@ export class NodeConnection implements Connection {
     this.#receive(chunk)
     if (performance.now() - startMs < bulk.slowMs) return
     this.#socket.pause()
-    setImmediate(() => this.#socket.resume())
+    realImmediate(() => this.#socket.resume())
   }
 
   #receive(chunk: Buffer): void {

@@ -10,7 +10,7 @@ export class NodeTimers implements Timers {
   /** Those that fired too early and wait for the rest of their time: hardly ever one. */
   #early: NodeTimer[] = []
   #holds = 0
-  #holding: NodeJS.Timeout | undefined
+  #endHold: (() => void) | undefined
 
   /** Without `keepAlive` the process ends when only timers are left that nobody waits for. */
   constructor(clock: Clock, keepAlive = true) {
@@ -33,19 +33,22 @@ export class NodeTimers implements Timers {
   }
 
   hold(): () => void {
-    if (this.#holds++ === 0 && !this.#keepAlive) this.#holding = setInterval(() => {}, nativeDelayMsMax)
+    if (this.#holds++ === 0 && !this.#keepAlive) {
+const holding = setInterval(() => {}, nativeDelayMsMax)
+this.#endHold = clearInterval.bind(undefined, holding)
+}
     return this.#release
   }
 
   readonly #release = (): void => {
-    if (--this.#holds === 0) clearInterval(this.#holding)
+    if (--this.#holds === 0) this.#endHold?.()
   }
 
   /** A native timer reads a clock of whole milliseconds at both ends, and so may fire up to one too early; it is set again. One that was due later must not overtake it. */
   #fired(timer: NodeTimer): void {
     const leftMs = timer.dueMs - this.#clock.monotonicMs()
     this.#forget(timer)
-    if (leftMs > 0) {
+    if (leftMs > 0 && timer.isArmed) {
       timer.inContext = captureContext()
       this.#early.push(timer)
       timer.arm(leftMs)
@@ -82,6 +85,8 @@ class NodeTimer implements Timer {
   readonly #callback: () => void
   readonly #keepsAlive: boolean
   readonly #calls: NodeTimerCalls
+  /** A test may install fake timers before this one is cancelled. */
+  readonly #clear = clearTimeout
   #native: NodeJS.Timeout | undefined
 
   constructor(dueMs: number, callback: () => void, keepsAlive: boolean, calls: NodeTimerCalls) {
@@ -113,7 +118,7 @@ class NodeTimer implements Timer {
   }
 
   #disarm(): void {
-    clearTimeout(this.#native)
+    this.#clear.call(undefined, this.#native)
     this.#native = undefined
   }
 }

@@ -34,6 +34,7 @@ const isolated = new Set([
   'src/blocks/telemetry/tracing/open-telemetry.test.ts',
   'src/blocks/resilience/policy.test.ts',
   'test/fuzz.test.ts',
+  'test/seams/fake-timers.test.ts',
 ])
 
 const all = testFiles(['{apps,bench,console,docs,scripts,src,test}/**/*.test.ts'])

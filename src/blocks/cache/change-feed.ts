@@ -1,3 +1,4 @@
+import { forUpkeep } from '../../core/contracts/beat.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { Backoff } from '../../core/base/backoff.ts'
@@ -72,7 +73,7 @@ export class ChangeFeed {
       } catch {
         // No answer: what is known grows older.
       }
-      await pause(world, this.#everyMs, signal)
+      await pause(forUpkeep(world), this.#everyMs, signal)
     }
     this.#isAsking = false
   }

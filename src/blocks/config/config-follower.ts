@@ -1,3 +1,4 @@
+import { forUpkeep } from '../../core/contracts/beat.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
@@ -208,7 +209,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
     const { world, pullEveryMs } = this.#options
     const { signal } = this.#closing
     for (;;) {
-      await pause(world, pullEveryMs, signal)
+      await pause(forUpkeep(world), pullEveryMs, signal)
       if (signal.aborted) return
       await this.pull().catch((error: unknown) => {
         reportFailure(world, 'could not poll a configuration; trying again at the next interval', error, {

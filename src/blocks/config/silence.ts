@@ -1,3 +1,4 @@
+import { forUpkeep } from '../../core/contracts/beat.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 
 type Scope = 'global' | 'service'
@@ -14,7 +15,7 @@ export class Silence {
   #isStopped = false
 
   constructor(world: World, limitMs: number, onChange: (isSilent: boolean) => void) {
-    this.#world = world
+    this.#world = forUpkeep(world)
     this.#limitMs = limitMs
     this.#onChange = onChange
   }

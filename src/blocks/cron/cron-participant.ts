@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import { forUpkeep } from '../../core/contracts/beat.ts'
 import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
@@ -170,7 +171,7 @@ export class CronParticipant {
     const { clock, view } = this.#options
     const seen = this.#state()
     this.#lookedAt = view.kvs === undefined ? nothingSeen : seen?.modRevision
-    if (view.kvs === undefined) return sleepMsMax
+    if (view.kvs === undefined) return Infinity
     const modRevision = seen?.modRevision ?? 0
     if (modRevision !== 0 && modRevision === this.#actedOn) return sleepMsMax
     const nowMs = clock.nowMs()
@@ -249,10 +250,10 @@ export class CronParticipant {
   }
 
   #untilNextMs(state: CronState | undefined, nowMs: number): number {
-    if (state === undefined || state.paused !== undefined) return sleepMsMax
+    if (state === undefined || state.paused !== undefined) return Infinity
     const next = this.#timesOf(state.definition).next(state.decidedUntilMs)
     const retries = state.waiting.map(({ notBeforeMs = nowMs }) => notBeforeMs).filter((atMs) => atMs > nowMs)
-    return Math.min(sleepMsMax, Math.max(1, Math.min(next, ...retries) - nowMs))
+    return Math.max(1, Math.min(next, ...retries) - nowMs)
   }
 
   async #carryOut({ change, starting }: Plan, modRevision: number): Promise<void> {
@@ -288,7 +289,7 @@ export class CronParticipant {
     if (waitMs <= 0) return
     const waking = new AbortController()
     void this.#changed.promise.then(() => waking.abort())
-    await pause(this.#options.world, waitMs, waking.signal)
+    await pause(forUpkeep(this.#options.world, waitMs), Math.min(waitMs, sleepMsMax), waking.signal)
   }
 }
 

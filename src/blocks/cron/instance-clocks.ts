@@ -1,3 +1,4 @@
+import { forUpkeep } from '../../core/contracts/beat.ts'
 import { type ProcessRecord, version } from '../../core/base/version.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import type { ByteString } from '../../core/base/bytes.ts'
@@ -172,7 +173,7 @@ async function untilStale(
     const nowMs = world.clock.monotonicMs()
     const steppedMs = Math.abs(world.clock.wallMs() - nowMs - told.offsetMs)
     if (steppedMs > stepMs || nowMs - told.atMs >= publishMs) return
-    await pause(world, lookMs, signal)
+    await pause(forUpkeep(world), lookMs, signal)
   }
 }
 

@@ -1,3 +1,4 @@
+import { forUpkeep } from '../../core/contracts/beat.ts'
 import { handlerContext } from '../../core/block/handler-context.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
@@ -44,7 +45,7 @@ async function keepChecking(options: HealthCheckerOptions): Promise<void> {
       )
     else options.onResult(ok, note)
     const { intervalMs } = timing
-    await pause(world, options.hasVerdict() ? intervalMs : Math.min(intervalMs, firstIntervalMs), signal)
+    await pause(forUpkeep(world), options.hasVerdict() ? intervalMs : Math.min(intervalMs, firstIntervalMs), signal)
   }
 }
 

@@ -1,3 +1,4 @@
+import { forUpkeep } from '../../core/contracts/beat.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { Store } from '../../core/contracts/store.ts'
@@ -114,13 +115,13 @@ export class WatchedLiveSet implements LiveSet {
     this.#revision = Math.max(this.#revision, revision)
     const state = this.#states.latest
     if (state?.stale === true) this.#states.set({ ...state, stale: false })
-    if (!this.isClosed) this.#silence ??= world.timers.after(staleAfterMs, () => this.#onSilence())
+    if (!this.isClosed) this.#silence ??= forUpkeep(world).timers.after(staleAfterMs, () => this.#onSilence())
   }
 
   #onSilence(): void {
     const { world, staleAfterMs } = this.#options
     const leftMs = this.#heardMs + staleAfterMs - world.clock.monotonicMs()
-    this.#silence = leftMs > 0 ? world.timers.after(leftMs, () => this.#onSilence()) : undefined
+    this.#silence = leftMs > 0 ? forUpkeep(world).timers.after(leftMs, () => this.#onSilence()) : undefined
     if (leftMs <= 0) this.#markStale()
   }
 

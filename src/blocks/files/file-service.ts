@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { forUpkeep } from '../../core/contracts/beat.ts'
 import { eachWithAnySignal } from '../../core/base/any-signal.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { backoffMs } from '../../core/base/backoff.ts'
@@ -511,7 +512,7 @@ export class FileService extends Service {
         if (signal.aborted || isAlthingError(error, 'closed')) return
         reportFailure(world, 'could not reclaim the space of deleted files; retrying in the next pass', error)
       }
-      await pause(world, backoffMs(world.random, every, 0), signal)
+      await pause(forUpkeep(world), backoffMs(world.random, every, 0), signal)
     }
   }
 }

@@ -1,3 +1,4 @@
+import { forUpkeep } from '../../core/contracts/beat.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { reportFailure, loopFailed } from '../../core/contracts/background-failure.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
@@ -330,7 +331,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
   #schedule(delayMs: number): void {
     this.#timer?.cancel()
     if (!this.#closing.signal.aborted)
-      this.#timer = this.#parts.world.timers.after(delayMs, () => void this.#keepAhead())
+      this.#timer = forUpkeep(this.#parts.world).timers.after(delayMs, () => void this.#keepAhead())
   }
 
   /** Moves the high-water mark when less than half of what is reserved is left. One at a time. */

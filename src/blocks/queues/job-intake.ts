@@ -1,3 +1,4 @@
+import { microtask } from '../../core/base/microtask.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { Batcher } from '../../core/base/batcher.ts'
 import type { KeySpan } from '../../core/base/bytes.ts'
@@ -58,7 +59,7 @@ export class JobIntake {
       bytesMax: stepBytesMax,
       bytesOf: ({ addition }) => bytesOf(addition),
       countMax: (waiting) => this.#stepLength(waiting, false),
-      defer: (start) => detached(() => queueMicrotask(start)),
+      defer: (start) => detached(() => microtask(start)),
       run: (batch) =>
         this.#store(batch, {}).catch((error: unknown) => {
           for (const adding of batch) adding.reject(error)

@@ -1,3 +1,4 @@
+import { forUpkeep } from '../../core/contracts/beat.ts'
 import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { type ByteString, textFromBytes } from '../../core/base/bytes.ts'
@@ -142,14 +143,14 @@ export class Repeats {
   }
 
   #look(): void {
-    const { clock, timers } = this.#link.world
+    const { world } = this.#link
     let nextMs = Infinity
     for (const known of this.#known.values()) nextMs = Math.min(nextMs, known.nextMs)
-    const leftMs = nextMs - clock.wallMs()
+    const leftMs = nextMs - world.clock.wallMs()
     this.#alarm?.cancel()
     if (leftMs <= 0) this.#adding.request()
     else if (leftMs < Infinity && !this.#signal.aborted)
-      this.#alarm = timers.after(Math.min(leftMs, lookMs), () => this.#look())
+      this.#alarm = forUpkeep(world, leftMs).timers.after(Math.min(leftMs, lookMs), () => this.#look())
   }
 
   /** Of times that were missed, the newest counts. */

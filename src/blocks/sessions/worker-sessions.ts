@@ -1,3 +1,4 @@
+import { forUpkeep } from '../../core/contracts/beat.ts'
 import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { detached } from '../../core/base/async-context.ts'
@@ -427,7 +428,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
 
   #keepUp(): void {
     const everyMs = Math.min(quietMs, this.#settings.keepMs) / 3
-    this.#upkeep = this.world.timers.after(everyMs, () => {
+    this.#upkeep = forUpkeep(this.world).timers.after(everyMs, () => {
       const nowMs = this.world.clock.monotonicMs()
       for (const session of this.#live.values()) this.#check(session, nowMs)
       this.#keepUp()

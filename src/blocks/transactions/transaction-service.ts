@@ -1,3 +1,4 @@
+import { forUpkeep } from '../../core/contracts/beat.ts'
 import { handlerContext } from '../../core/block/handler-context.ts'
 import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
@@ -460,7 +461,7 @@ export class TransactionService extends Service {
     this.#swept.add(expiry)
     const { store, world } = this
     this.#inBackground(async (signal) => {
-      for (; !signal.aborted; await pause(world, sweepMs * (0.5 + world.random.float()), signal))
+      for (; !signal.aborted; await pause(forUpkeep(world), sweepMs * (0.5 + world.random.float()), signal))
         await expiry
           .sweep(store, world.clock.wallMs(), signal)
           .catch((error: unknown) =>

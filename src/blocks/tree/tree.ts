@@ -1,4 +1,5 @@
 import { types } from 'node:util'
+import { forUpkeep } from '../../core/contracts/beat.ts'
 import { eachWithAnySignal } from '../../core/base/any-signal.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
@@ -270,7 +271,7 @@ export class Tree extends Service {
 
   #keepSwept(): void {
     if (this.#sweeping !== undefined || this.closing.aborted) return
-    this.#sweeping = this.world.timers.after(treeDefaults.sweepMs, () => {
+    this.#sweeping = forUpkeep(this.world).timers.after(treeDefaults.sweepMs, () => {
       this.#sweeping = undefined
       if (this.held.size === 0) return
       void detached(() => this.sweep())

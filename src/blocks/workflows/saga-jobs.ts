@@ -1,3 +1,4 @@
+import { microtask } from '../../core/base/microtask.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { Batcher } from '../../core/base/batcher.ts'
 import { textFromBytes } from '../../core/base/bytes.ts'
@@ -297,7 +298,7 @@ export class QueuedSagaJobs implements SagaJobs {
         bytesOf: ({ then }) =>
           then.reduce((sum, each) => sum + (each.op === 'put' ? each.value.length : 0), 0),
         countMax: (due) => groupLength(link, due),
-        defer: (start) => detached(() => queueMicrotask(start)),
+        defer: (start) => detached(() => microtask(start)),
         run: (group) => send(link, group),
       })
     this.#batchers.set(link, batcher)

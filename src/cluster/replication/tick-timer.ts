@@ -1,3 +1,4 @@
+import { forUpkeep } from '../../core/contracts/beat.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 
 /** A timer that fires this much too late tells of a stall. */
@@ -25,7 +26,7 @@ export class TickTimer {
 
   constructor(world: World, tick: () => void, stalled: (ms: number) => void) {
     this.#stalled = stalled
-    this.#world = world
+    this.#world = forUpkeep(world)
     this.#tick = tick
   }
 

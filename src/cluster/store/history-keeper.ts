@@ -1,3 +1,4 @@
+import { forUpkeep } from '../../core/contracts/beat.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 import type { StoreModel } from '../../core/model/store-model.ts'
 import { type HistoryBounds, HistoryPolicy } from './history-policy.ts'
@@ -61,7 +62,7 @@ export class HistoryKeeper {
   #arm(): void {
     const { lookEveryMs } = this.#policy
     if (this.#timer !== undefined || lookEveryMs === 0) return
-    this.#timer = this.#options.world.timers.after(lookEveryMs, () => {
+    this.#timer = forUpkeep(this.#options.world).timers.after(lookEveryMs, () => {
       this.#timer = undefined
       this.look()
     })

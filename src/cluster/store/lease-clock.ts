@@ -65,9 +65,23 @@ export class LeaseClock {
       : refusal('unavailable', `lease ${lease} cannot be renewed while it is expiring`)
   }
 
+  /** See `Store.extendLease`. A renewal cannot shorten a lease, so it is measured afresh. */
+  extend(lease: LeaseId, extraMs: number): boolean {
+    const nowMs = this.#world.clock.monotonicMs()
+    const ttlMs = this.#lessor.renewed(lease, nowMs)
+    if (ttlMs === undefined) return false
+    this.#lessor.ended(lease)
+    this.#lessor.granted(lease, ttlMs, nowMs + extraMs)
+    this.#timer?.cancel()
+    this.#dueMs = Number.POSITIVE_INFINITY
+    this.#arm()
+    return true
+  }
+
   withRemaining(status: LeaseStatus): LeaseStatus {
     const remainingMs = this.#lessor.remainingMs(status.lease, this.#world.clock.monotonicMs())
-    return remainingMs === undefined ? status : { ...status, remainingMs }
+    if (remainingMs === undefined) return status
+    return { ...status, remainingMs: remainingMs === Infinity ? status.ttlMs : remainingMs }
   }
 
   #arm(): void {

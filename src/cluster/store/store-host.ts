@@ -317,6 +317,11 @@ export class StoreHost implements GroupCopy {
     this.#read(consistency, read, done)
   }
 
+  /** @internal See `Store.extendLease`. */
+  extendLease(lease: LeaseId, extraMs: number): boolean {
+    return this.#leases.extend(lease, extraMs)
+  }
+
   /** Renews a lease. Only the leader can do this. */
   keepLeaseAlive(lease: LeaseId, done: Callback<LeaseGrant>): void {
     this.keepLeasesAlive([lease], (error, results) => {

@@ -1,4 +1,5 @@
 import { EventEmitter } from 'node:events'
+import { forUpkeep } from '../../core/contracts/beat.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
@@ -171,7 +172,7 @@ export class QueueBase<Options extends QueueBaseOptions = QueueBaseOptions> exte
 
   /** As with a connection to a Redis, the process lives until this is closed, on every engine. */
   async #keepAlive(world: World): Promise<void> {
-    while (!this.closingSignal.aborted) await pause(world, keepAliveMs, this.closingSignal, true)
+    while (!this.closingSignal.aborted) await pause(forUpkeep(world), keepAliveMs, this.closingSignal, true)
   }
 
   async #close(): Promise<void> {

@@ -1,3 +1,4 @@
+import { microtask } from '../base/microtask.ts'
 import { type ByteString, prefixRange } from '../base/bytes.ts'
 import type { KeyRange, Store, WatchBatch, WatchEvent } from '../contracts/store.ts'
 import { keepWatching, type KeepWatchingOptions } from './keep-watching.ts'
@@ -99,7 +100,7 @@ export class AddressedWatch {
       for (const addressee of this.#addresseesOf(feed)) addressee.failed?.(error)
     }
     // A store may refuse at once, before the feed has its addresses.
-    queueMicrotask(
+    microtask(
       () =>
         void keepWatching({
           ...this.#options,

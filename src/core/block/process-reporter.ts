@@ -1,3 +1,4 @@
+import { forUpkeep } from '../contracts/beat.ts'
 import { withAnySignal } from '../base/any-signal.ts'
 import { detached } from '../base/async-context.ts'
 import { jsonBytes } from '../base/json-bytes.ts'
@@ -34,7 +35,7 @@ export class ProcessReporter {
     const key = prefix + randomId(world)
     const lasting = { world, keeper, ttl: leaseTtl, retryMs, what }
     const rest = (delayMs: number, ended: AbortSignal): Promise<void> =>
-      withAnySignal([ended, this.#hurry.signal], (either) => pause(world, delayMs, either))
+      withAnySignal([ended, this.#hurry.signal], (either) => pause(forUpkeep(world), delayMs, either))
     const run = async (): Promise<void> => {
       await rest(world.random.integer(0, everyMs), signal)
       await onOwnLease(lasting, signal, async (lease, ended) => {

@@ -1,3 +1,4 @@
+import { forUpkeep } from '../contracts/beat.ts'
 import { anySignal } from '../base/any-signal.ts'
 import { detached } from '../base/async-context.ts'
 import { Backoff } from '../base/backoff.ts'
@@ -137,7 +138,7 @@ async function untilSilent(
 ): Promise<void> {
   for (let before = -1; answers() > before && !signal.aborted; ) {
     before = answers()
-    await pause(world, Math.max(silenceMsMin, 3 * progressMs), signal)
+    await pause(forUpkeep(world), Math.max(silenceMsMin, 3 * progressMs), signal)
   }
 }
 

@@ -1,3 +1,4 @@
+import { forUpkeep } from '../contracts/beat.ts'
 import type { ByteString } from '../base/bytes.ts'
 import type { Store } from '../contracts/store.ts'
 import { pause } from '../contracts/waiting.ts'
@@ -22,7 +23,7 @@ export async function probeReachability(
   onAnswer: () => void,
 ): Promise<void> {
   for (;;) {
-    await pause(world, everyMs, signal)
+    await pause(forUpkeep(world), everyMs, signal)
     if (signal.aborted) return
     try {
       await store.range({ key, countOnly: true }, { signal, timeoutMs: everyMs })

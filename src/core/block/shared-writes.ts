@@ -1,3 +1,4 @@
+import { microtask } from '../base/microtask.ts'
 import { detached } from '../base/async-context.ts'
 import { flattened } from '../base/flattened.ts'
 import { createDeferred, type Deferred } from '../base/deferred.ts'
@@ -44,7 +45,7 @@ export class SharedWrites {
     this.#due.push({ ...write, isWritten })
     if (!this.#isFlushing) {
       this.#isFlushing = true
-      detached(() => queueMicrotask(() => this.#flush()))
+      detached(() => microtask(() => this.#flush()))
     }
     return await isWritten.promise
   }

@@ -16,7 +16,16 @@ export function untilTickMs(clock: Pick<Clock, 'monotonicMs'>, periodMs: number)
 }
 
 /** Timers for `every`, whose pauses end on the ticks of {@link untilTickMs}. */
-export function onTicks({ clock, timers }: Pick<World, 'clock' | 'timers'>): Pick<Timers, 'after'> {
+export function onTicks(world: Pick<World, 'clock' | 'timers'>): Pick<Timers, 'after'> {
+  const { clock, timers } = forUpkeep(world)
   // A native timer may fire up to a millisecond early, which would cost a second wake-up.
   return { after: (periodMs, callback) => timers.after(untilTickMs(clock, periodMs) + 1, callback) }
+}
+
+/**
+ * The world for heartbeats, polls and sweeps. Under fake timers they skip rounds, so that a test can skip days.
+ * A poll that waits for a known time passes it as `withinMs`, and is not late for that.
+ */
+export function forUpkeep<Given extends Pick<World, 'timers'>>(world: Given, withinMs = Infinity): Given {
+  return world.timers.upkeep === undefined ? world : { ...world, timers: world.timers.upkeep(withinMs) }
 }

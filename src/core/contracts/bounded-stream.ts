@@ -1,3 +1,4 @@
+import { microtask } from '../base/microtask.ts'
 import { AlthingError } from './errors.ts'
 
 export interface StreamSize {
@@ -40,7 +41,7 @@ export class BoundedStream<T> implements AsyncIterableIterator<T> {
     signal.addEventListener('abort', onAbort, { once: true })
     this.#removeAbort = () => signal.removeEventListener('abort', onAbort)
     // The source is not ready to be stopped before the constructor has returned.
-    if (signal.aborted) queueMicrotask(onAbort)
+    if (signal.aborted) microtask(onAbort)
   }
 
   get isEnded(): boolean {

@@ -63,6 +63,8 @@ export interface Store {
   readonly borrowed?: BorrowedConnection | undefined
   /** Present if the engine can renew leases from a worker thread, unaffected by a blocked event loop. */
   readonly renewal?: RenewalSource
+  /** @internal For fake timers: renews a lease at once, for its TTL and `extraMs`. False if it has ended. */
+  extendLease?(lease: LeaseId, extraMs: number): boolean
   /** Present if the engine can broadcast messages without storing them. */
   readonly broadcast?: Broadcast
   /** Present if the engine has expiring keys without history. For internal use by the blocks. */

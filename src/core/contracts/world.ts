@@ -35,6 +35,12 @@ export interface Clock {
   wallMs(): number
   /** The total time that this thread's event loop has been idle. Absent on a simulated clock. */
   idleMs?(): number
+  /** @internal True while the clock follows a test's fake timers. */
+  readonly isFake?: boolean
+  /** @internal Called when fake timers have moved the clock, before anyone sees the new time. */
+  readonly advanceListeners?: Set<() => void>
+  /** @internal Lets real time pass under fake timers too, until `work` has ended. */
+  runDuring?(work: Promise<unknown>): void
 }
 
 export interface Timers {
@@ -50,6 +56,8 @@ export interface Timers {
    * so.
    */
   hold?(): () => void
+  /** @internal See `forUpkeep`. */
+  upkeep?(withinMs: number): Timers
 }
 
 export interface Timer {

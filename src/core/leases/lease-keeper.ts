@@ -1,3 +1,4 @@
+import { forUpkeep } from '../contracts/beat.ts'
 import { EntryGate } from '../admission/entry-gate.ts'
 import { detached } from '../base/async-context.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
@@ -66,11 +67,12 @@ export class LeaseKeeper {
   #granting = 0
   #renewer: Renewer | undefined
   #hasThread = false
+  #hasExtended = false
   #isClosed = false
 
   constructor(store: Store, world: World, options: LeaseKeeperOptions = {}) {
     this.#store = store
-    this.#world = world
+    this.#world = forUpkeep(world)
     this.#maxStallMs = Math.max(1, durationArgument('maxStall', options.maxStall ?? defaults.maxStall))
     const given = resolveAliases(options, { maxLeases: 'leasesMax' })
     const leasesMax = wholeNumber('leasesMax', given.leasesMax ?? defaults.leasesMax, 1, 1_000_000)
@@ -79,7 +81,7 @@ export class LeaseKeeper {
     const slots = leasesMax + idleMax
     this.#slots = SharedSlots.allocate(slots)
     this.#freeSlots = Array.from({ length: slots }, (_, index) => firstLeaseSlot + slots - 1 - index)
-    this.#watch = new LoopWatch(world, {
+    this.#watch = new LoopWatch(this.#world, {
       maxIntervalMs: this.#maxStallMs / 4,
       onTick: (nowMs) => {
         this.#slots.applicationAliveMs = nowMs
@@ -137,6 +139,7 @@ export class LeaseKeeper {
     this.#renewer?.close()
     this.#renewer = undefined
     this.#watch.stop()
+    this.#world.clock.advanceListeners?.delete(this.#outlastAdvance)
     await revoked
   }
 
@@ -181,8 +184,10 @@ export class LeaseKeeper {
     this.#slots.setSentMs(slot, sentMs)
     this.#slotOf.set(lease, slot)
     this.#watch.start(ttlMs)
+    this.#world.clock.advanceListeners?.add(this.#outlastAdvance)
     const kept = new KeptLeaseHandle(this.#owner, { lease, ttlMs, slot })
     this.#kept.set(lease, kept)
+    if (this.#world.clock.isFake) this.#extend(kept)
     renewer.request({ type: 'add', lease, slot, ttlMs, sentMs })
     return kept
   }
@@ -251,10 +256,21 @@ export class LeaseKeeper {
     }
   }
 
+  /** Stands for all the renewals that fake timers have skipped. */
+  readonly #outlastAdvance = (): void => {
+    for (const kept of this.#kept.values()) this.#extend(kept)
+  }
+
+  #extend({ id, slot }: KeptLeaseHandle): void {
+    this.#hasExtended = true
+      if (this.#store.extendLease?.(id, Infinity)) this.#slots.advanceSentMs(slot, this.#world.clock.monotonicMs())
+  }
+
   #forget(lease: LeaseId): void {
     this.#kept.delete(lease)
     this.#idle.delete(lease)
     this.#failures.delete(lease)
+    if (this.#hasExtended) this.#store.extendLease?.(lease, 0)
     this.#renewer?.request({ type: 'remove', lease })
     if (this.#kept.size === 0) this.#watch.stop()
   }

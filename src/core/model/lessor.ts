@@ -66,7 +66,7 @@ export class Lessor {
   renewed(lease: LeaseId, nowMs: number): number | undefined {
     const timed = this.#leases.get(lease)
     if (timed === undefined || timed.isExpiring) return undefined
-    timed.deadlineMs = nowMs + timed.ttlMs
+    timed.deadlineMs = Math.max(timed.deadlineMs, nowMs + timed.ttlMs)
     return timed.ttlMs
   }
 

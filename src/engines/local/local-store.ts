@@ -242,6 +242,11 @@ export class LocalStore extends CommandStore implements Store {
     )
   }
 
+  /** @internal See `Store.extendLease`. */
+  extendLease(lease: LeaseId, extraMs: number): boolean {
+    return this.host.extendLease(lease, extraMs)
+  }
+
   /** Lists the active leases. */
   leases(options: ReadOptions = {}, ids?: readonly LeaseId[]): Promise<readonly LeaseStatus[]> {
     return allLeases(

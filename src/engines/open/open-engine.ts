@@ -1,5 +1,6 @@
 import { isAbsolute, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { FakeableTime } from '../../world/fakeable-time.ts'
 import { withCompatibility } from '../../core/contracts/compatibility.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { errorText } from '../../core/base/error-text.ts'
@@ -206,8 +207,7 @@ export function localPlaceOf(
   url: string,
   { world = simulatedPlace()?.world }: EngineOptions,
 ): Pick<LocalStoreOptions, 'world' | 'directory'> {
-  // Nothing is lost with the process: it need not live for a lease or a watch.
-  if (url === 'memory:') return { world: world ?? quietWorld('.', { keepAlive: false }) }
+  if (url === 'memory:') return { world: world ?? memoryWorld() }
   if (!url.startsWith('file:')) throw invalidUrl(url)
   const folder = folderOf(url)
   if (/\?\w+=/.test(url))
@@ -220,6 +220,12 @@ export function localPlaceOf(
   // A simulated disk has no place outside its data folder.
   const isOutside = world.isSimulated === true && /^(?!\.\/)|\.\./.test(folder)
   return { world, directory: join(isOutside ? `_${encodeURIComponent(folder)}` : folder, 'store') }
+}
+
+/** Its timers do not keep the process alive: a lease or a watch is of no use without the process. */
+function memoryWorld(): World {
+  const time = new FakeableTime()
+  return { ...quietWorld('.'), clock: time, timers: time }
 }
 
 async function openLocal(url: string, options: EngineOptions, adapters: EngineAdapters): Promise<Engine> {

@@ -1,3 +1,4 @@
+import { microtask } from '../../core/base/microtask.ts'
 import type { ServerResponse } from 'node:http'
 import { PassThrough, pipeline, type Readable } from 'node:stream'
 
@@ -34,7 +35,7 @@ export function watchForBrokenStream(response: ServerResponse, reply: object, on
   beforeCall(reply, 'send', (payload) => {
     const body = payload instanceof Response ? payload.body : payload
     // Fastify takes the status from a Response only during the call.
-    if (body instanceof ReadableStream) queueMicrotask(dependOnClient)
+    if (body instanceof ReadableStream) microtask(dependOnClient)
   })
 }
 

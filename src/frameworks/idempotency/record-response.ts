@@ -1,4 +1,5 @@
 import type { OutgoingHttpHeader, OutgoingHttpHeaders, ServerResponse } from 'node:http'
+import { microtask } from '../../core/base/microtask.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import type { HttpResponse } from '../../blocks/cache/http/http-message.ts'
 import {
@@ -79,7 +80,7 @@ function divert(response: ServerResponse, client: Writers, reply: WebReply): Wri
     Object.defineProperty(response, name, { value, configurable: true })
   const discard = (...given: unknown[]): ServerResponse => {
     const callback = given.at(-1)
-    if (typeof callback === 'function') queueMicrotask(callback as () => void)
+    if (typeof callback === 'function') microtask(callback as () => void)
     return response
   }
   for (const name of bodyFields) response.removeHeader(name)

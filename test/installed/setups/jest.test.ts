@@ -1,7 +1,9 @@
 // Jest with no configuration: it has no import(), requires no ES module, and runs code in a realm of its own.
 import { symlinkSync } from 'node:fs'
 import { join } from 'node:path'
+import ts from 'typescript-5'
 import { afterAll, beforeAll, test } from 'vitest'
+import { readText } from '../../architecture/source-tree.ts'
 import { removeScratchFolders } from '../../processes/support/scratch-folder.ts'
 import { entryPoints, firstUses, tool } from '../programs.ts'
 import { DevNode } from '../servers.ts'
@@ -61,4 +63,28 @@ test('the examples of the manual print what they say', async () => {
   writeFiles(folder, exampleFiles('cjs'))
   await jest('examples', "test('examples', () => require('./examples.cjs'))", '--forceExit')
   expectExamplesPrinted(folder)
+})
+
+test('the documented test with fake timers passes', async () => {
+  await jest('reminders', documentedFiles('reminders.test.js')['reminders.test.js'] ?? '')
+})
+
+test('fake timers move every block', async () => {
+  const compilerOptions = { module: ts.ModuleKind.CommonJS, target: ts.ScriptTarget.ES2022 }
+  const { outputText } = ts.transpileModule(readText('test/seams/clock-cases.ts'), { compilerOptions })
+  writeFiles(folder, { 'clock-cases.js': outputText })
+  const code = `jest.useFakeTimers()
+const { open } = require('althing')
+const { clockCases, clockStart, runClockCase } = require('./clock-cases.js')
+describe.each(['before', 'after'])('opened %s the fake timers', (when) => {
+  test.each(Object.entries(clockCases))('%s', async (_, each) => {
+    jest.useRealTimers()
+    const early = when === 'before' && (await open('memory:'))
+    jest.useFakeTimers({ now: clockStart })
+    const althing = early || (await open('memory:'))
+    expect(await runClockCase(althing, jest, each)).toEqual({ before: false, after: true })
+    await althing.close()
+  }, 30_000)
+})`
+  await jest('clock', code)
 })

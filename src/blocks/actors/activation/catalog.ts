@@ -64,8 +64,9 @@ export class Catalog {
     if (effects.length > 0) for (const effect of effects) this.#perform(actor, effect, error)
   }
 
-  tick(idleTicks: number): void {
-    this.#collectIdle(++this.#tick - idleTicks - 1)
+  tick(idleTicks: number, ticks = 1): void {
+    this.#tick += ticks
+    this.#collectIdle(this.#tick - idleTicks - 1)
     this.packer.tick(this.#tick)
   }
 

@@ -2,7 +2,7 @@ import { detached } from '../../../core/base/async-context.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { AddressedWatch, type Addressee } from '../../../core/block/addressed-watch.ts'
 import { deleteKey } from '../../../core/block/key-operations.ts'
-import { untilBeatMs } from '../../../core/contracts/beat.ts'
+import { untilBeatMs, forUpkeep } from '../../../core/contracts/beat.ts'
 import type { KeyValue, Operation } from '../../../core/contracts/store.ts'
 import type { Activation } from '../activation/activation.ts'
 import { orderOf, sortable, type Tray } from '../actor-keys.ts'
@@ -144,9 +144,14 @@ export class DeliveryLoop {
     return true
   }
 
+  /** Fake timers skip polls, so the next timer must be known however distant it is. */
+  get #horizonMs(): number {
+    return this.#tray === 'due' && !this.#silo.world.clock.isFake ? horizonMs : Infinity
+  }
+
   #untilDueMs({ key }: Pick<KeyValue, 'key'>): number {
     if (this.#tray !== 'due') return 0
-    return Math.min(horizonMs, Number.parseInt(orderOf(key), 36) - this.#silo.world.clock.wallMs())
+    return Math.min(this.#horizonMs, Number.parseInt(orderOf(key), 36) - this.#silo.world.clock.wallMs())
   }
 
   /** Asks for a pass after the delay. Each pass asks for the next one that it knows of. */
@@ -155,7 +160,7 @@ export class DeliveryLoop {
       queue.isDirty = true
       return this.#resume(queue)
     }
-    const { clock, timers } = this.#silo.world
+    const { clock, timers } = forUpkeep(this.#silo.world, Math.ceil(delayMs))
     const atMs = clock.monotonicMs() + delayMs
     if (!this.#mayDeliver(queue) || atMs >= (queue.alarm?.atMs ?? Infinity)) return
     queue.alarm?.timer.cancel()
@@ -163,7 +168,8 @@ export class DeliveryLoop {
       queue.alarm = undefined
       this.#ring(queue)
     }
-    queue.alarm = { atMs, timer: detached(() => timers.after(Math.ceil(delayMs), ring)) }
+    const waitMs = this.#tray === 'due' ? Math.min(delayMs, horizonMs) : delayMs
+    queue.alarm = { atMs, timer: detached(() => timers.after(Math.ceil(waitMs), ring)) }
   }
 
   #resume(queue: DeliveryQueue): void {
@@ -238,10 +244,10 @@ export class DeliveryLoop {
         limit: Math.min(pageSize.max, queue.taken.size + pageSize.min),
         skipped,
       }
-      this.#ring(queue, Math.min(queue.releaseHolds(nowMs) - nowMs, tray === 'due' ? horizonMs : Infinity))
+      this.#ring(queue, Math.min(queue.releaseHolds(nowMs) - nowMs, this.#horizonMs))
     }
     const { next, limit } = queue.pass
-    const last = tray === 'due' ? key + sortable(Math.ceil(world.clock.wallMs() + horizonMs)) : end
+    const last = this.#horizonMs < Infinity ? key + sortable(Math.ceil(world.clock.wallMs() + horizonMs)) : end
     return { op: 'range', key: next, end: last > next ? last : `${next}\0`, limit, skipCount: true }
   }
 

@@ -1,6 +1,7 @@
+import { pause } from '../../../core/contracts/waiting.ts'
 import { putJson } from '../../../core/block/key-operations.ts'
 import { generationMs } from '../../../core/block/pairing.ts'
-import { untilTickMs } from '../../../core/contracts/beat.ts'
+import { untilTickMs, forUpkeep } from '../../../core/contracts/beat.ts'
 import type { FiguresRecord } from '../actor-keys.ts'
 import { receiptStepMs } from '../receipts/receipts.ts'
 import type { Silo } from './silo.ts'
@@ -14,15 +15,15 @@ export function startUpkeep(silo: Silo): void {
   const { idleMs } = silo.settings
   const tickMs = Math.min(1_000, idleMs / 4, Math.max(10, silo.kind.timeoutMs / 4))
   let ticks = 0
-  void every(silo, tickMs, () => {
+  void every(silo, tickMs, (periods) => {
     if (++ticks % Math.round(1_000 / tickMs) === 0) silo.deliveries.tick()
     silo.writer.tick()
-    silo.catalog.tick(Math.ceil(idleMs / tickMs))
+    silo.catalog.tick(Math.ceil(idleMs / tickMs), periods)
     silo.attempts.tick()
   })
-  void every(silo, receiptStepMs, () => silo.writer.ageReceipts(), false)
   // The margin makes a new generation due at every second check.
   void every(silo, generationMs / 2 + 500, () => silo.homes.checkPairings())
+  void every(silo, receiptStepMs, (periods) => silo.writer.ageReceipts(periods), false)
   publishFigures(silo)
 }
 
@@ -42,10 +43,14 @@ function publishFigures(silo: Silo): void {
 }
 
 /** Aligned work shares its wake-ups, but after a stall its next pause can be short. */
-async function every(silo: Silo, ms: number, work: () => unknown, isAligned = ms % 1_000 === 0) {
+async function every(silo: Silo, ms: number, work: (periods: number) => unknown, isAligned = ms % 1_000 === 0) {
+  const { clock } = silo.world
+  const period = (): number => Math.floor(clock.monotonicMs() / ms)
   for (;;) {
-    await silo.pause(isAligned ? untilTickMs(silo.world.clock, ms) : ms)
+    const before = period()
+    await pause(forUpkeep(silo.world), isAligned ? untilTickMs(clock, ms) : ms, silo.signal)
     if (silo.signal.aborted) return
-    await work()
+    // A stall counts as one period, but the periods that fake timers skip all count.
+    await work(clock.isFake ? period() - before : 1)
   }
 }

@@ -69,7 +69,8 @@ export class Receipts {
     return this.#unread.findLast((each) => each.mayHave(fingerprint))
   }
 
-  age(): void {
+  age(steps = 1): void {
+    if (steps > 1) this.age(Math.min(steps - 1, stepCount))
     if (--this.#unreadSteps === 0) this.#unread = []
     if (this.#steps.unshift(new TextTable()) > stepCount) this.#steps.pop()
   }

@@ -59,13 +59,13 @@ export class Writer {
   }
 
   /** A write can wait out any outage of its home. Until it is stored, only its receipt stops a repeat. */
-  ageReceipts(): void {
+  ageReceipts(steps: number): void {
     const overdue = new Set<Partition>()
     for (const head of this.#heads.unordered()) {
       if (this.#seenHeads.has(head)) overdue.add(head.actor.partition)
       this.#seenHeads.add(head)
     }
-    for (const partition of this.#silo.partitions.all) if (!overdue.has(partition)) partition.receipts.age()
+    for (const partition of this.#silo.partitions.all) if (!overdue.has(partition)) partition.receipts.age(steps)
   }
 
   /** Every lane has full batches waiting, so running more methods would store nothing sooner. */

@@ -71,9 +71,10 @@ export class MachineMeter {
     const freeMemory = process.platform === 'linux' ? freemem() : totalmem() - ownMemory
     const disk = this.#disk()
     const heap = getHeapStatistics()
-    this.#loop ??= new NodeLoopDelayMeter(loopLookMs)
-    const loopDelayMs = Math.round(this.#loop.read().maxMs)
-    this.#loop.reset()
+    if (this.#clock.isFake) this.#loop?.close()
+    else this.#loop ??= new NodeLoopDelayMeter(loopLookMs)
+    const loopDelayMs = Math.round(this.#loop?.read().maxMs ?? 0)
+    this.#loop?.reset()
     return {
       use: {
         cpu: this.#sharesCpu ? cpu + cpuHere : perSecond('busyMs'),

@@ -1,3 +1,4 @@
+import { forUpkeep } from '../../../core/contracts/beat.ts'
 import { NodeAesGcm } from '../../../core/base/aes-gcm.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { keeps } from '../../../core/contracts/compatibility.ts'
@@ -164,7 +165,7 @@ export class Shelf {
   async #keepTidy(): Promise<void> {
     const { store, world } = this.#options
     const { signal } = this.#closing
-    for (; !signal.aborted; await pause(world, tidyMs, signal)) {
+    for (; !signal.aborted; await pause(forUpkeep(world), tidyMs, signal)) {
       // Listed before the read, so the read knows the job of each.
       const files = [...this.#files].filter(([, { job }]) => job !== undefined)
       if (files.length === 0) continue

@@ -1,7 +1,7 @@
 import { anySignal } from '../../../core/base/any-signal.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { createDeferred } from '../../../core/base/deferred.ts'
-import { untilTickMs } from '../../../core/contracts/beat.ts'
+import { untilTickMs, forUpkeep } from '../../../core/contracts/beat.ts'
 import { loopFailed } from '../../../core/contracts/background-failure.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
 import type { LeaseId, Store } from '../../../core/contracts/store.ts'
@@ -123,8 +123,15 @@ class SchedulerTerm {
       const restMs = (pool.workers.size + pool.runs.size) / sizePerRestMs
       if (restMs >= 1) await pause(world, restMs, this.#over)
       const isEmpty = pool.tasks.size + pool.runs.size + pool.services.size === 0
-      await settledWithin(world, changed, isEmpty ? emptyLookMs : lookMs, false)
+      const polling = forUpkeep(world, world.clock.isFake ? this.#untilRetryMs() : Infinity)
+      await settledWithin(polling, changed, isEmpty ? emptyLookMs : lookMs, false)
     }
+  }
+
+  #untilRetryMs(): number {
+    const { monotonicMs } = this.#now()
+    const waitsMs = [...this.#pool.tasks.values()].map(({ sinceMs, retry }) => sinceMs + (retry?.pauseMs ?? 0) - monotonicMs)
+    return Math.min(...waitsMs.filter((ms) => ms > 0))
   }
 
   #upkeep(): readonly QueueWrite[] {
@@ -204,7 +211,7 @@ class SchedulerTerm {
           error,
         )
       }
-      await pause(world, untilTickMs(world.clock, choresMs), signal)
+      await pause(forUpkeep(world), untilTickMs(world.clock, choresMs), signal)
     }
   }
 

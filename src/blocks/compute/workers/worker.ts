@@ -1,6 +1,6 @@
 import { version } from '../../../core/base/version.ts'
 import { drainWithin, type ShutdownBudget } from '../../../core/block/shutdown-budget.ts'
-import { untilTickMs } from '../../../core/contracts/beat.ts'
+import { untilTickMs, forUpkeep } from '../../../core/contracts/beat.ts'
 import { isPermanent } from '../../../core/contracts/background-failure.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
@@ -225,7 +225,7 @@ export class ComputeWorker {
     signal.addEventListener('abort', () => this.#hurry.abort(), { once: true })
     // Rates need at least a second between two measurements.
     const restMs = (): number => 1_000 + untilTickMs(world.clock, measureMs - 1_000)
-    for (let told = ''; !signal.aborted; await pause(world, restMs(), this.#hurry.signal, true)) {
+    for (let told = ''; !signal.aborted; await pause(forUpkeep(world), restMs(), this.#hurry.signal, true)) {
       this.#hurry = new AbortController()
       const waiting = [...this.#running.keys()].filter((each) => each.isWaiting).map(({ id }) => id)
       const record: WorkerRecord = {

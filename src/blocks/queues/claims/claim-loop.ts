@@ -1,4 +1,6 @@
 import { outlastingTtlMs } from '../../../core/block/outages.ts'
+import { forUpkeep } from '../../../core/contracts/beat.ts'
+import { microtask } from '../../../core/base/microtask.ts'
 import { withAnySignal } from '../../../core/base/any-signal.ts'
 import { detached } from '../../../core/base/async-context.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
@@ -167,7 +169,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     if (!isShort && this.#room > 0 && this.#options.prefetch > wholePrefetchMax)
       timers.immediate(() => timers.immediate(start))
     // Callers whose writes shared this call hear of them before a handler can block the thread.
-    else queueMicrotask(start)
+    else microtask(start)
   }
 
   /** Receives the error of a failed request for jobs. */
@@ -176,7 +178,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     if (isAlthingError(error, 'closed')) return
     this.#isBackingOff = true
     this.#wakeAfter(retryMs + this.#report(error))
-    queueMicrotask(() => this.#options.onError?.(error))
+    microtask(() => this.#options.onError?.(error))
   }
 
   /** Frees the job's concurrency slot, so that the worker can start another job. */
@@ -351,7 +353,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     this.#alarm?.cancel()
     if (delayMs === undefined || this.#member === undefined) return
     if (delayMs > 0)
-      this.#alarm = this.link.world.timers.after(Math.min(delayMs, alarmMsMax), () => {
+      this.#alarm = forUpkeep(this.link.world, delayMs).timers.after(Math.min(delayMs, alarmMsMax), () => {
         this.#hasAlarmRung = true
         // A worker that was paused meanwhile passes the due job on.
         this.#wakeups?.checkForWork()

@@ -4,7 +4,7 @@ import { isAbsent, isPresent, putJson } from '../../../core/block/key-operations
 import { randomId } from '../../../core/block/names.ts'
 import { followRange, type RangeState } from '../../../core/block/range-follower.ts'
 import { byCreation } from '../../../core/block/range-pages.ts'
-import { untilTickMs } from '../../../core/contracts/beat.ts'
+import { untilTickMs, forUpkeep } from '../../../core/contracts/beat.ts'
 import type { QueueStatus, StoredJob } from '../../../core/contracts/job-store.ts'
 import type { Operation } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
@@ -189,10 +189,10 @@ export class Membership {
     const offsetMs = (): number => world.clock.wallMs() - world.clock.monotonicMs()
     for (let ticks = 1; !this.signal.aborted; ticks++) {
       const beforeMs = offsetMs()
-      await pause(world, untilTickMs(world.clock, tickMs), this.signal)
+      await pause(forUpkeep(world), untilTickMs(world.clock, tickMs), this.signal)
       // A step of the clock may have made jobs due.
       const hasStepped = Math.abs(offsetMs() - beforeMs) > clockStepMs
-      if (!this.isActive && !hasStepped && ticks % idleTicks !== 0) continue
+      if (!this.isActive && !hasStepped && ticks % idleTicks !== 0 && !world.clock.isFake) continue
       this.isActive = false
       looking.request()
     }

@@ -122,7 +122,7 @@ function setDue(queue: QueueState, job: Job, { atMs, delayMs, place }: JobToAdd 
     job.flags &= ~flags.steady
   } else if (delayMs !== undefined) {
     // The clock is rounded down, and a delay must not end early.
-    job.atMs = wholeMs(queue.time.steadyMs + delayMs + Math.sign(delayMs))
+    job.atMs = wholeMs(queue.time.steadyMs + delayMs + (queue.time.isExact ? 0 : Math.sign(delayMs)))
     job.flags |= flags.steady
   }
 }

@@ -24,6 +24,8 @@ export interface QueueTime {
   readonly nowMs: number
   /** Ignores steps of the wall clock. Delays, holds and rates go by it. */
   readonly steadyMs: number
+  /** A fake clock has no fractions to round off. */
+  readonly isExact?: boolean | undefined
   /** Stored with a change. */
   readonly clock: StoredClock | undefined
 }

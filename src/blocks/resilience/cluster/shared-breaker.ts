@@ -1,3 +1,4 @@
+import { forUpkeep } from '../../../core/contracts/beat.ts'
 import { withAnySignal } from '../../../core/base/any-signal.ts'
 import { detached } from '../../../core/base/async-context.ts'
 import { doubledMs } from '../../../core/base/backoff.ts'
@@ -301,7 +302,7 @@ export class SharedBreaker implements BreakerListener {
           await store.txn({ then: [operation] }, { signal: ended })
           written = told
         }
-        await withAnySignal([ended, this.#bell.signal], (either) => pause(world, lookEveryMs, either))
+        await withAnySignal([ended, this.#bell.signal], (either) => pause(forUpkeep(world), lookEveryMs, either))
       }
     }).finally(() => {
       this.#lease = undefined

@@ -1,5 +1,5 @@
 import { createDeferred } from '../../../core/base/deferred.ts'
-import { untilTickMs } from '../../../core/contracts/beat.ts'
+import { untilTickMs, forUpkeep } from '../../../core/contracts/beat.ts'
 import type { Log } from '../../../core/contracts/log.ts'
 import type { JobParts } from '../jobs/job-parts.ts'
 import {
@@ -228,7 +228,8 @@ export class Instance {
     const tendMs = this.#tendAtMs > beganMs ? this.#tendAtMs - beganMs : tendEveryMs
     const waitMs = Math.min(tendMs, untilMs - beganMs)
     // A job keeps its process alive, also on `memory:`.
-    const timer = this.#parts.world.timers.after(Math.max(0, waitMs), () => this.wake(), true)
+    const { timers } = forUpkeep(this.#parts.world, untilMs - beganMs)
+    const timer = timers.after(Math.max(0, waitMs), () => this.wake(), true)
     await this.#changed.promise
     timer.cancel()
     this.#since.idleMs += this.#nowMs - beganMs

@@ -1,3 +1,4 @@
+import { forUpkeep } from '../../../core/contracts/beat.ts'
 import { InOrder } from '../../../core/base/in-order.ts'
 import { createDeferred } from '../../../core/base/deferred.ts'
 import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
@@ -59,7 +60,7 @@ export class LocalTopics {
       const outcome = options.kind === 'read' ? undefined : 'unknown'
       const timeoutMs = (options.timeoutMs ?? defaultTimeoutMs) + (options.waitMs ?? 0)
       let end = (): void => {}
-      return withDeadline<T>(world, options, { timeoutMs, outcome: () => outcome }, (settle) => {
+      return withDeadline<T>(options.waitMs ? forUpkeep(world) : world, options, { timeoutMs, outcome: () => outcome }, (settle) => {
         end = () => settle.reject(new AlthingError('closed', 'the topic client has been closed', { outcome }))
         calls.add(end)
         if (this.#isClosed) settle.reject(closed())

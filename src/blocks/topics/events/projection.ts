@@ -1,3 +1,4 @@
+import { forUpkeep } from '../../../core/contracts/beat.ts'
 import { withAnySignal } from '../../../core/base/any-signal.ts'
 import { type ByteString, prefixRange } from '../../../core/base/bytes.ts'
 import type { Duration } from '../../../core/base/duration.ts'
@@ -241,7 +242,7 @@ export class Projection<Types extends EventTypes = EventTypes> {
           error,
         )
       }
-      await pause(access.world, sweepEveryMs, signal)
+      await pause(forUpkeep(access.world), sweepEveryMs, signal)
     }
   }
 }

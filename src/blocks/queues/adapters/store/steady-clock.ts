@@ -47,6 +47,7 @@ export class SteadyClock {
       return {
         nowMs,
         steadyMs,
+        isExact: this.#clock.isFake,
         clock: { aheadMs: isNews ? own.aheadMs : aheadMs, lastMs: isLeading ? steadyMs : lastMs },
       }
     }

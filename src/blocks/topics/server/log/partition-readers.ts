@@ -1,3 +1,4 @@
+import { forUpkeep } from '../../../../core/contracts/beat.ts'
 import { type AlthingError, asAlthingError, refusal } from '../../../../core/contracts/errors.ts'
 import type { ReadRequest } from '../../../../core/contracts/log.ts'
 import type { Timer, World } from '../../../../core/contracts/world.ts'
@@ -76,7 +77,8 @@ export class PartitionReaders {
 
   /** Starts or shortens a read's wait. */
   #wait(read: Read, waitMs: number): void {
-    const { clock, timers } = this.#options.world
+    const { world } = this.#options
+    const { clock, timers } = waitMs > blockedWaitMsMax ? forUpkeep(world) : world
     const [before, untilMs] = [this.#waiting.get(read), clock.monotonicMs() + waitMs]
     if (before !== undefined && before.untilMs <= untilMs) return
     before?.timer.cancel()

@@ -1,3 +1,4 @@
+import { forUpkeep } from '../../../../core/contracts/beat.ts'
 import { errorText } from '../../../../core/base/error-text.ts'
 import { isAlthingError } from '../../../../core/contracts/errors.ts'
 import { every } from '../../../../core/contracts/every.ts'
@@ -32,7 +33,7 @@ export class PartitionUpkeep {
     this.#options = options
     this.compaction = new Compaction(options)
     const { world, upkeepMs, group } = options
-    this.#timer = every(world.timers, upkeepMs, () =>
+    this.#timer = every(forUpkeep(world).timers, upkeepMs, () =>
       this.#round().catch((error: unknown) => {
         if (this.#isClosed) return
         if (!isAlthingError(error, 'no-space')) group.fail(error)

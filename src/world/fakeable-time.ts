@@ -1,0 +1,186 @@
+import { captureContext, detached } from '../core/base/async-context.ts'
+import type { Clock, Timer, Timers } from '../core/contracts/world.ts'
+import { NodeClock } from './clock.ts'
+import { afterEachAdvance, type FakeClock, fakeClock, realImmediate } from './fake-clock.ts'
+import { NodeTimers } from './timers.ts'
+
+interface Wait extends Timer {
+  readonly fire: () => void
+  readonly isAwaited: boolean | undefined
+  /** How late it may fire under fake timers. */
+  readonly slackMs: number
+  dueMs: number
+  native: Timer | undefined
+}
+
+/** Calls pause this briefly to batch or to poll. They must end while the fake clock stands still. */
+const briefMs = 50
+/** How soon, in real time, a fake clock is found to be removed or cleared. */
+const watchMs = 20
+/** Upkeep waits for this share of the advance so far. Beyond `maxMs` it sets no alarm, so `runAllTimers` ends. */
+const upkeepSlack = { share: 0.25, maxMs: 31 * 86_400_000 }
+/** After so many steps in a row, real I/O gets a turn. */
+const maxSteps = 10_000
+const maxAlarmMs = 2 ** 31 - 1
+
+/**
+ * The time of a `memory:` store: real, or a test's fake clock while one is installed. Timers carry over between the
+ * two. A fake clock waits one turn of the event loop after each timer, so all work that follows runs within that turn.
+ */
+export class FakeableTime extends NodeClock implements Clock, Timers {
+  readonly advanceListeners = new Set<() => void>()
+  readonly #real = new NodeTimers(this, false)
+  readonly #waits = new Set<Wait>()
+  readonly #immediates: (() => void)[] = []
+  #fake: FakeClock | undefined
+  #nowMs = 0
+  /** From the clock in use to {@link monotonicMs}. */
+  #offsetMs = 0
+  #advanceStartMs = 0
+  #alarm: unknown
+  #steps = 0
+  #isWatching = false
+  #runners = 0
+
+  get isFake(): boolean {
+    const fake = fakeClock()
+    if (fake !== this.#fake) this.#switchTo(fake)
+    return fake !== undefined
+  }
+
+  override monotonicMs(): number {
+    if (!this.isFake) return (this.#nowMs = super.monotonicMs() + this.#offsetMs)
+    const nowMs = this.#fakeMs() + this.#offsetMs
+    // Clearing all timers also sets the fake clock back.
+    if (nowMs <= this.#nowMs) this.#offsetMs += this.#nowMs - nowMs
+    else {
+      this.#nowMs = nowMs
+      for (const listener of this.advanceListeners) listener()
+      this.#wake()
+    }
+    return this.#nowMs
+  }
+
+  after(delayMs: number, callback: () => void, isAwaited?: boolean, slackMs = 0): Timer {
+    const inContext = this.isFake ? captureContext() : undefined
+    const fire = (): void => {
+      if (this.#waits.delete(wait)) return inContext === undefined ? callback() : inContext(callback)
+    }
+    const cancel = (): void => {
+      this.#waits.delete(wait)
+      wait.native?.cancel()
+    }
+    const wait: Wait = { fire, cancel, isAwaited, slackMs, dueMs: 0, native: undefined }
+    this.#waits.add(wait)
+    this.#arm(wait, Math.max(0, delayMs))
+    return wait
+  }
+
+  immediate(callback: () => void): void {
+    if (!this.isFake) return realImmediate(callback)
+    const inContext = captureContext()
+    this.#immediates.push(() => inContext(callback))
+    this.#wake()
+  }
+
+  hold(): () => void {
+    return this.#real.hold()
+  }
+
+  runDuring(work: Promise<unknown>): void {
+    this.#runners++
+    void Promise.allSettled([work]).then(() => this.#runners--)
+  }
+
+  upkeep(withinMs: number): Timers {
+    return {
+      after: (delayMs, callback, isAwaited) => this.after(delayMs, callback, isAwaited, Math.max(0, withinMs - delayMs)),
+      immediate: (callback) => this.immediate(callback),
+    }
+  }
+
+  #arm(wait: Wait, delayMs: number): void {
+    wait.native?.cancel()
+    if (this.#fake === undefined) wait.native = this.#real.after(delayMs, wait.fire, wait.isAwaited)
+    else {
+      this.monotonicMs()
+      if (delayMs + wait.slackMs <= briefMs) this.#afterReal(delayMs, () => this.immediate(wait.fire))
+      this.#wake()
+    }
+    wait.dueMs = this.#nowMs + Math.max(1, delayMs)
+  }
+
+  /** A fake clock starts at 0, so an advance counts even if it came before this. */
+  #switchTo(fake: FakeClock | undefined): void {
+    this.#fake = fake
+    this.#alarm = undefined
+    if (fake !== undefined) afterEachAdvance(fake, () => {
+this.#advanceStartMs = this.monotonicMs()
+this.#wake()
+})
+    this.#advanceStartMs = this.#nowMs = Math.ceil(this.#nowMs)
+    this.#offsetMs = this.#nowMs - (fake === undefined ? super.monotonicMs() : 0)
+    const nowMs = this.monotonicMs()
+    for (const wait of this.#waits) {
+      const { dueMs } = wait
+      detached(() => this.#arm(wait, Math.max(0, dueMs - nowMs)))
+      wait.dueMs = dueMs
+    }
+  }
+
+  #fakeMs(): number {
+    const [seconds, nanoseconds] = (this.#fake as FakeClock).hrtime()
+    return seconds * 1_000 + Math.floor(nanoseconds / 1_000_000)
+  }
+
+  #afterReal(delayMs: number, callback: () => void): void {
+    const after = this.#fake?._setTimeout ?? setTimeout
+    after(callback, delayMs).unref()
+  }
+
+  readonly #wake = (): void => {
+    if (this.#steps === 0) detached(() => this.#queueStep())
+  }
+
+  /** A tick that is queued by a microtask runs after all other microtasks, as an immediate would. */
+  #queueStep(): void {
+    if (++this.#steps % maxSteps === 0) return realImmediate(this.#step)
+    void Promise.resolve().then(() => (fakeClock()?._nextTick ?? process.nextTick.bind(process))(this.#step))
+  }
+
+  readonly #step = (): void => {
+    const work = this.#immediates.shift() ?? (this.isFake ? this.#nextDue()?.fire : undefined)
+    if (work === undefined) this.#steps = 0
+    else this.#queueStep()
+    work?.()
+  }
+
+  /** Sets the alarm if no timer is due. */
+  #nextDue(): Wait | undefined {
+    const nowMs = this.monotonicMs()
+    const advancedMs = nowMs - this.#advanceStartMs
+    const upkeepMs = advancedMs > upkeepSlack.maxMs ? Infinity : nowMs + upkeepSlack.share * advancedMs
+    let first: Wait | undefined
+    let alarmMs = Infinity
+    for (const wait of this.#waits) {
+      if (first === undefined || wait.dueMs < first.dueMs) first = wait
+      alarmMs = Math.min(alarmMs, Math.max(wait.dueMs, upkeepMs), wait.dueMs + wait.slackMs)
+    }
+    if (first !== undefined && first.dueMs <= nowMs) return first
+    this.#fake?.clearTimeout(this.#alarm)
+    const delayMs = Math.min(Math.ceil(alarmMs - nowMs), maxAlarmMs)
+    if (alarmMs < Infinity)
+      this.#alarm = this.#fake?.setTimeout(this.#wake, delayMs)
+    if (first !== undefined && !this.#isWatching) this.#watch()
+    return undefined
+  }
+
+  #watch(): void {
+    this.#isWatching = true
+    this.#afterReal(watchMs, () => {
+      this.#isWatching = false
+      if (this.#runners > 0 && this.isFake) this.#offsetMs += watchMs
+      this.#wake()
+    })
+  }
+}

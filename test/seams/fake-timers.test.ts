@@ -1,0 +1,114 @@
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { Queue, Worker } from '../../src/compat/bullmq/index.ts'
+import { isModuleLoading } from '../../src/core/base/late-module.ts'
+import { type Althing, open } from '../../src/index.ts'
+import { realImmediate } from '../../src/world/fake-clock.ts'
+import { clockCases, clockStart, runClockCase } from './clock-cases.ts'
+
+const day = 86_400_000
+
+/** Unlike the package, the sources load their modules in real time. */
+async function advance(ms: number): Promise<void> {
+  do await new Promise<void>(realImmediate)
+  while (isModuleLoading())
+  await vi.advanceTimersByTimeAsync(ms)
+}
+
+async function opened(): Promise<Althing> {
+  const althing = await open('memory:')
+  onTestFinished(() => althing.close())
+  return althing
+}
+
+function faked(): Promise<Althing> {
+  vi.useFakeTimers({ now: clockStart })
+  return opened()
+}
+
+afterEach(() => void vi.useRealTimers())
+
+describe.each(Object.entries(clockCases))('%s', (_, each) => {
+  test('ends at its time and not before, with few timers', async () => {
+    const althing = await faked()
+    const after = vi.spyOn(althing.world.timers, 'after')
+    expect(await runClockCase(althing, { advanceTimersByTimeAsync: advance }, each)).toEqual({ before: false, after: true })
+    expect(after.mock.calls.length).toBeLessThan(10_000)
+    await althing.close()
+  })
+
+  if (each.within === undefined && each.start.length === 3)
+    test('is punctual within a longer advance, in a store that was opened earlier', async () => {
+      const althing = await opened()
+      vi.useFakeTimers({ now: clockStart })
+      const { ms = 3 * day } = each
+      const times: number[] = []
+      await each.start(althing, ms, () => void times.push(Date.now() - clockStart.getTime()))
+      await advance(1.5 * ms)
+      expect(times).toEqual([ms])
+    })
+})
+
+test('a daily schedule starts a workflow, which adds a job, which sets the timer of an actor', async () => {
+  const { actors, cron, queues, workflows } = await faked()
+  const times: string[] = []
+  const users = actors.open('users', {
+    state: {},
+    methods: { plan: (self) => self.timers.set('ring', { after: '3h' }), ring: () => void times.push(new Date().toISOString()) },
+  })
+  await users.host()
+  await users.call('ada', 'ring')
+  const mails = queues.open('mails')
+  mails.process(() => users.call('ada', 'plan'))
+  const flow = workflows.saga('flow', async (saga) => {
+    await saga.sleep('wait', '1h')
+    await saga.step('mail', async () => void (await mails.add(1, { delay: '2h' })))
+  })
+  await cron.schedule({ name: 'daily', schedule: '0 1 * * *', run: () => flow.start(1) })
+  await advance(7 * day)
+  expect(times.slice(1)).toEqual([1, 2, 3, 4, 5, 6, 7].map((date) => `2030-01-0${date}T07:00:00.000Z`))
+})
+
+test("BullMQ's delays follow too", async () => {
+  const connection = await faked()
+  const run = vi.fn(async () => {})
+  await using queue = new Queue('mails', { connection })
+  await using _ = new Worker('mails', run, { connection })
+  await queue.add('remind', {}, { delay: day })
+  await advance(day - 1)
+  expect(run).not.toHaveBeenCalled()
+  await advance(1)
+  expect(run).toHaveBeenCalledOnce()
+})
+
+test.each<[string, () => unknown]>([
+  ['an advance', () => advance(day)],
+  ['a synchronous advance', () => vi.advanceTimersByTime(day)],
+  ['a step of the wall clock', () => vi.setSystemTime(0)],
+  ['clearing all timers', () => advance(day).then(vi.clearAllTimers)],
+  ['running all timers', () => vi.runAllTimersAsync()],
+  ['a second fake clock', () => advance(day).then(() => vi.useRealTimers().useFakeTimers())],
+])('a lock and a worker survive %s, and the return to real time', async (_, move) => {
+  const { locks, queues, store } = await opened()
+  const lock = await locks.acquire('door', { ttl: '1m' })
+  const queue = queues.open<number>('double')
+  queue.process(({ data }) => 2 * data)
+  await queue.add(0)
+  vi.useFakeTimers()
+  await queue.add(1)
+  await move()
+  expect(await (await queue.add(2)).result()).toBe(4)
+  const delayed = await queue.add(3, { delay: 60 })
+  vi.useRealTimers()
+  expect(await delayed.result()).toBe(6)
+  await store.put('key', 1, { fence: lock.fence })
+  expect(lock.lost.aborted).toBe(false)
+})
+
+test('a revoked lease is still lost', async () => {
+  const { locks, raw } = await faked()
+  const lock = await locks.acquire('door')
+  await advance(day)
+  for (const { lease } of await raw.leases()) await raw.revokeLease(lease)
+  await advance(day)
+  expect(lock.lost.aborted).toBe(true)
+})
