@@ -1,4 +1,5 @@
 import { hostname } from 'node:os'
+import { applicationLogger } from '../world/application-logger.ts'
 import { ShutdownBudget, type UnfinishedWork } from '../core/block/shutdown-budget.ts'
 import { chosenCompatibility, withCompatibility } from '../core/contracts/compatibility.ts'
 import { reportPlaces } from '../core/admission/place-reports.ts'
@@ -8,7 +9,7 @@ import { lateModule } from '../core/base/late-module.ts'
 import type { Blobs } from '../core/contracts/blobs.ts'
 import { invalidArgument } from '../core/contracts/errors.ts'
 import { durationArgument } from '../core/contracts/duration-argument.ts'
-import { warnOfUnknownOptions } from '../core/contracts/known-options.ts'
+import { warnOfUnknownOptions, warnOfNoEffect } from '../core/contracts/known-options.ts'
 import type { Store } from '../core/contracts/store.ts'
 import { keepingAlive, untilFired } from '../core/contracts/waiting.ts'
 import type { World } from '../core/contracts/world.ts'
@@ -81,6 +82,11 @@ export interface OpenOptions extends EngineOptions {
   readonly traces?: boolean | TraceOptions
   /** Exports the lines of `althing.logs` to the same destination as traces. Default false. */
   readonly logs?: boolean
+  /**
+   * Keeps each `Date` that this process stores in a job, workflow, actor or `once`. By default it comes back as
+   * text, with a warning.
+   */
+  readonly keepDates?: boolean
 }
 
 /** The result of `althing.drain({ grace })`. */
@@ -118,6 +124,8 @@ const optionNames = Object.keys({
   homes: true,
   traces: true,
   logs: true,
+  logger: true,
+  keepDates: true,
   compatibility: true,
 } satisfies Record<keyof OpenOptions, true>)
 
@@ -161,6 +169,10 @@ export async function open(url: string, options: OpenOptions = {}): Promise<Alth
   chosenCompatibility(options.compatibility)
   checkHomes(options.homes)
   warnOfUnknownOptions(options, optionNames)
+  warnOfOtherEngines(kind.schemes[0], options)
+  if (options.logger !== undefined) applicationLogger(options.logger)
+  if (typeof (options.keepDates ?? false) !== 'boolean')
+    throw invalidArgument('keepDates', options.keepDates, 'true or false')
   const observers = await observersOf(kind.schemes[0], options)
   const pairedLog = await pairedLogOf(options)
   let pairedBlobs: PairedBlobs | undefined
@@ -193,6 +205,19 @@ export async function open(url: string, options: OpenOptions = {}): Promise<Alth
 export async function openBlobs(url: string, options: EngineOptions = {}): Promise<Blobs> {
   const { openOwnBlobs } = await lateModule(() => import('./files/adapters/paired-blobs.ts'))
   return await openOwnBlobs(url, options)
+}
+
+/** `memory:` stands in for any engine in tests, so it takes their options silently. */
+function warnOfOtherEngines(scheme: string, options: OpenOptions): void {
+  if (scheme === 'memory') return
+  if (scheme !== 'file') warnOfNoEffect(options, ['cacheBytes'], 'except on file:')
+  if (scheme === 'althing') return
+  const awaitStore = options.awaitStore === false && (options.log ?? options.blobs) === undefined
+  warnOfNoEffect(
+    { ...options, awaitStore },
+    ['clusterId', 'region', 'mustExist', 'awaitStore'],
+    'except on althing://',
+  )
 }
 
 async function pairedBlobsOf({ blobs, ...options }: OpenOptions): Promise<PairedBlobs | undefined> {
@@ -268,14 +293,15 @@ export class Althing {
 
   constructor(
     raw: Store,
-    given: World,
+    base: World,
     options: Pick<
       OpenOptions,
-      'maxStall' | 'maxOutage' | 'accept' | 'configKeys' | 'compatibility' | 'homes'
+      'maxStall' | 'maxOutage' | 'accept' | 'configKeys' | 'compatibility' | 'homes' | 'logger' | 'keepDates'
     > &
       Observers & { pairedLog?: PairedLog; pairedBlobs?: PairedBlobs; url?: string } = {},
   ) {
     const { pairedLog, pairedBlobs } = options
+    const given = applicationWorld(base, options)
     this.raw = raw
     this.#pairedLog = pairedLog
     this.#pairedBlobs = pairedBlobs
@@ -454,6 +480,15 @@ function maxOutageMsOf({ maxOutage }: OpenOptions): number | undefined {
   const ms = durationArgument('maxOutage', maxOutage, 1_000)
   if (ms > 3_600_000) throw invalidArgument('maxOutage', maxOutage, 'at most 1h')
   return ms
+}
+
+/** A simulated process keeps its own logger, since a real one does real I/O. */
+function applicationWorld(world: World, { logger, keepDates }: OpenOptions): World {
+  const dated = keepDates === undefined ? world : { ...world, keepDates }
+  // Failures are tracked by logger, so the blocks share that of the engine.
+  return logger === undefined || logger === Reflect.get(world.logger, 'given') || world.isSimulated === true
+    ? dated
+    : { ...dated, logger: applicationLogger(logger) }
 }
 
 function maxStallMsOf({ maxStall }: OpenOptions): number | undefined {

@@ -216,7 +216,10 @@ async function throughOwner(url: string, world: World): Promise<Store | undefine
 /** A folder is opened in a world of its own: that of the command is the current folder. */
 export async function openStore(url: string, world?: World, options: StoreOptions = {}): Promise<Althing> {
   const { open } = await import('../blocks/althing.ts')
-  return await open(url, url.startsWith('file:') ? options : { ...options, world })
+  const own = url.startsWith('althing:')
+    ? options
+    : { ...options, clusterId: undefined, mustExist: undefined }
+  return await open(url, url.startsWith('file:') ? own : { ...own, world })
 }
 
 /** The addresses of the nodes in an `althing://` URL. Throws `invalid-argument` for that of another engine. */

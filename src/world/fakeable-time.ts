@@ -2,16 +2,8 @@ import { captureContext, detached } from '../core/base/async-context.ts'
 import type { Clock, Timer, Timers } from '../core/contracts/world.ts'
 import { NodeClock } from './clock.ts'
 import { afterEachAdvance, type FakeClock, fakeClock, realImmediate } from './fake-clock.ts'
+import { PendingTimer } from './pending-timer.ts'
 import { NodeTimers } from './timers.ts'
-
-interface Wait extends Timer {
-  readonly fire: () => void
-  readonly isAwaited: boolean | undefined
-  /** How late it may fire under fake timers. */
-  readonly slackMs: number
-  dueMs: number
-  native: Timer | undefined
-}
 
 /** Calls pause this briefly to batch or to poll. They must end while the fake clock stands still. */
 const briefMs = 50
@@ -30,7 +22,7 @@ const maxAlarmMs = 2 ** 31 - 1
 export class FakeableTime extends NodeClock implements Clock, Timers {
   readonly advanceListeners = new Set<() => void>()
   readonly #real = new NodeTimers(this, false)
-  readonly #waits = new Set<Wait>()
+  readonly #waits = new PendingTimer()
   readonly #immediates: (() => void)[] = []
   #fake: FakeClock | undefined
   #nowMs = 0
@@ -63,15 +55,12 @@ export class FakeableTime extends NodeClock implements Clock, Timers {
 
   after(delayMs: number, callback: () => void, isAwaited?: boolean, slackMs = 0): Timer {
     const inContext = this.isFake ? captureContext() : undefined
-    const fire = (): void => {
-      if (this.#waits.delete(wait)) return inContext === undefined ? callback() : inContext(callback)
-    }
-    const cancel = (): void => {
-      this.#waits.delete(wait)
-      wait.native?.cancel()
-    }
-    const wait: Wait = { fire, cancel, isAwaited, slackMs, dueMs: 0, native: undefined }
-    this.#waits.add(wait)
+    const wait = new PendingTimer(
+      this.#waits,
+      inContext ? () => inContext(callback) : callback,
+      isAwaited,
+      slackMs,
+    )
     this.#arm(wait, Math.max(0, delayMs))
     return wait
   }
@@ -94,12 +83,13 @@ export class FakeableTime extends NodeClock implements Clock, Timers {
 
   upkeep(withinMs: number): Timers {
     return {
-      after: (delayMs, callback, isAwaited) => this.after(delayMs, callback, isAwaited, Math.max(0, withinMs - delayMs)),
+      after: (delayMs, callback, isAwaited) =>
+        this.after(Math.min(delayMs, withinMs), callback, isAwaited, Math.max(0, withinMs - delayMs)),
       immediate: (callback) => this.immediate(callback),
     }
   }
 
-  #arm(wait: Wait, delayMs: number): void {
+  #arm(wait: PendingTimer, delayMs: number): void {
     wait.native?.cancel()
     if (this.#fake === undefined) wait.native = this.#real.after(delayMs, wait.fire, wait.isAwaited)
     else {
@@ -107,17 +97,18 @@ export class FakeableTime extends NodeClock implements Clock, Timers {
       if (delayMs + wait.slackMs <= briefMs) this.#afterReal(delayMs, () => this.immediate(wait.fire))
       this.#wake()
     }
-    wait.dueMs = this.#nowMs + Math.max(1, delayMs)
+    wait.dueMs = this.#nowMs + delayMs
   }
 
   /** A fake clock starts at 0, so an advance counts even if it came before this. */
   #switchTo(fake: FakeClock | undefined): void {
     this.#fake = fake
     this.#alarm = undefined
-    if (fake !== undefined) afterEachAdvance(fake, () => {
-this.#advanceStartMs = this.monotonicMs()
-this.#wake()
-})
+    if (fake !== undefined)
+      afterEachAdvance(fake, () => {
+        this.#advanceStartMs = this.monotonicMs()
+        this.#wake()
+      })
     this.#advanceStartMs = this.#nowMs = Math.ceil(this.#nowMs)
     this.#offsetMs = this.#nowMs - (fake === undefined ? super.monotonicMs() : 0)
     const nowMs = this.monotonicMs()
@@ -156,11 +147,11 @@ this.#wake()
   }
 
   /** Sets the alarm if no timer is due. */
-  #nextDue(): Wait | undefined {
+  #nextDue(): PendingTimer | undefined {
     const nowMs = this.monotonicMs()
     const advancedMs = nowMs - this.#advanceStartMs
     const upkeepMs = advancedMs > upkeepSlack.maxMs ? Infinity : nowMs + upkeepSlack.share * advancedMs
-    let first: Wait | undefined
+    let first: PendingTimer | undefined
     let alarmMs = Infinity
     for (const wait of this.#waits) {
       if (first === undefined || wait.dueMs < first.dueMs) first = wait
@@ -169,8 +160,7 @@ this.#wake()
     if (first !== undefined && first.dueMs <= nowMs) return first
     this.#fake?.clearTimeout(this.#alarm)
     const delayMs = Math.min(Math.ceil(alarmMs - nowMs), maxAlarmMs)
-    if (alarmMs < Infinity)
-      this.#alarm = this.#fake?.setTimeout(this.#wake, delayMs)
+    if (alarmMs < Infinity) this.#alarm = this.#fake?.setTimeout(this.#wake, delayMs)
     if (first !== undefined && !this.#isWatching) this.#watch()
     return undefined
   }

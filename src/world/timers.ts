@@ -34,9 +34,9 @@ export class NodeTimers implements Timers {
 
   hold(): () => void {
     if (this.#holds++ === 0 && !this.#keepAlive) {
-const holding = setInterval(() => {}, nativeDelayMsMax)
-this.#endHold = clearInterval.bind(undefined, holding)
-}
+      const holding = setInterval(() => {}, nativeDelayMsMax)
+      this.#endHold = clearInterval.bind(undefined, holding)
+    }
     return this.#release
   }
 

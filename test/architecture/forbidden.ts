@@ -158,6 +158,7 @@ function forbiddenGlobals(file: SourceFile): string[] {
 }
 
 function isPure({ text, parent }: ts.Identifier): boolean {
+  if (text === 'Date' && ts.isNewExpression(parent)) return parent.arguments?.length === 1
   return ts.isPropertyAccessExpression(parent) && pureMembers.includes(`${text}.${parent.name.text}`)
 }
 

@@ -1,6 +1,8 @@
 import { readFileSync } from 'node:fs'
 import tls from 'node:tls'
+import { Cluster, Redis } from 'ioredis'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { type ConnectionOptions, Queue, Worker } from '../../src/compat/bullmq/index.ts'
 import { type Althing, open } from '../../src/index.ts'
 import { hasOpenssl, TestAuthority } from '../../src/world/certificates.test-support.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
@@ -31,6 +33,7 @@ function privateAuthority() {
   const authority = new TestAuthority(folder.path)
   const { certFile, keyFile } = authority.issue('redis')
   return {
+    ca: readFileSync(authority.caFile),
     settings: async () => ({
       user,
       'repl-diskless-sync-delay': '0',
@@ -134,5 +137,62 @@ describe.skipIf(redisUnavailable() !== undefined)('Redis', () => {
     await expectShared(a, b, 'before')
     await cluster.failOver?.()
     await expectShared(a, b, 'after')
+  })
+})
+
+describe.skipIf(redisUnavailable())('althing/bullmq connects', () => {
+  const addressIn = (text: string) => ({ host: '127.0.0.1', port: Number(text.split(':').at(-1)) })
+
+  /** A job that is added by URL reaches a worker with each connection. */
+  async function expectSameQueue(url: string, ...connections: ConnectionOptions[]): Promise<void> {
+    await using queue = new Queue('mail', { connection: url })
+    for (const connection of connections) {
+      await using _ = new Worker('mail', async () => {}, { connection })
+      const job = await queue.add('send', {})
+      await waitFor(async () => expect(await job.getState()).toBe('completed'))
+    }
+  }
+
+  test('with the options of ioredis', async () => {
+    const folder = temporaryFolder('socket')
+    onTestFinished(folder.remove)
+    const path = `${folder.path}/s`
+    const server = stoppedAtEnd(await RedisServer.start({ unixsocket: path }))
+    const address = { ...addressIn(server.address), db: 2 }
+    await expectSameQueue(
+      `redis://${server.address}/2`,
+      { ...address, tls: false, password: null, maxRetriesPerRequest: 3, reconnectOnError: () => true },
+      { path, db: 2, port: Number(await reservePorts(1)) },
+      new Redis({ ...address, lazyConnect: true }),
+    )
+    await using named = new Queue('mail', { connection: { ...address, family: 0, connectionName: 'api' } })
+    await named.waitUntilReady()
+    expect(await server.command('client', 'list')).toContain('name=api')
+  })
+
+  test('with a private CA', overTls, async () => {
+    const { settings, ca } = privateAuthority()
+    const server = stoppedAtEnd(await RedisServer.start(await settings()))
+    const address = await tlsAddressOf(server)
+    await expectSameQueue(
+      server.url,
+      { ...addressIn(address), tls: { ca } },
+      { url: `rediss://${address}`, tls: { ca } },
+    )
+  })
+
+  test('through Sentinel, and with the client of a Cluster', { tags: 'long' }, async () => {
+    const primary = stoppedAtEnd(await RedisServer.start({ 'repl-diskless-sync-delay': '0' }))
+    stoppedAtEnd(await RedisServer.replicaOf(primary))
+    const sentinels = [addressIn(stoppedAtEnd(await startSentinel(primary)).server.address)]
+    await expectSameQueue(primary.url, { sentinels, name: 'main', port: Number(await reservePorts(1)) })
+    const { url, primaries } = stoppedAtEnd(await startCluster())
+    await expectSameQueue(
+      url,
+      new Cluster(
+        primaries.map(({ address }) => addressIn(address)),
+        { lazyConnect: true },
+      ),
+    )
   })
 })

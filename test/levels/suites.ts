@@ -35,6 +35,7 @@ const isolated = new Set([
   'src/blocks/resilience/policy.test.ts',
   'test/fuzz.test.ts',
   'test/seams/fake-timers.test.ts',
+  'test/seams/warnings.test.ts',
 ])
 
 const all = testFiles(['{apps,bench,console,docs,scripts,src,test}/**/*.test.ts'])

@@ -166,7 +166,7 @@ export const storeMutations: readonly Mutation[] = [
   {
     name: 'lease-ends-early',
     file: 'core/model/lessor.ts',
-    find: 'timed.deadlineMs = nowMs + timed.ttlMs',
+    find: 'timed.deadlineMs = Math.max(timed.deadlineMs, nowMs + timed.ttlMs)',
     replace: 'timed.deadlineMs = nowMs + timed.ttlMs / 2',
     source: 'Gray and Cheriton, section 3.1',
     expected: ['lease-never-early', 'lock-exclusive'],

@@ -17,7 +17,11 @@ export interface FakeTimers {
 const hour = 3_600_000
 const swept = [1, 1.05] as const
 const jittered = [0.5, 1] as const
-const fails = (call: Promise<unknown>) => call.then(() => false, () => true)
+const fails = (call: Promise<unknown>) =>
+  call.then(
+    () => false,
+    () => true,
+  )
 const untilAborted = ({ signal }: { signal: AbortSignal }) =>
   new Promise((resolve) => signal.addEventListener('abort', resolve))
 const retried = (ms: number) => ({ attempts: 2, backoff: { first: ms, max: ms } })
@@ -52,7 +56,7 @@ export const clockCases: Record<string, ClockCase> = {
     },
   },
   'queues: a rate limit': {
-within: swept,
+    within: swept,
     async start({ queues }, per, done) {
       const queue = queues.open('rate', { rate: { max: 1, per } })
       queue.process(({ data }) => data === 2 && done())
@@ -83,7 +87,9 @@ within: swept,
   },
   'workflows: a sleep': {
     async start({ workflows }, ms, done) {
-      await workflows.saga('sleep', (saga) => saga.sleep('nap', ms).then(() => saga.step('wake', done))).start(1)
+      await workflows
+        .saga('sleep', (saga) => saga.sleep('nap', ms).then(() => saga.step('wake', done)))
+        .start(1)
     },
   },
   'workflows: a backoff': {
@@ -95,7 +101,10 @@ within: swept,
   },
   'workflows: a wait for a signal': {
     async start({ workflows }, timeout, done) {
-      void workflows.saga('wait', (saga) => saga.waitFor('go', { timeout })).run(1).then(done, done)
+      void workflows
+        .saga('wait', (saga) => saga.waitFor('go', { timeout }))
+        .run(1)
+        .then(done, done)
     },
   },
   'transactions: an idempotency key expires': {
@@ -107,7 +116,10 @@ within: swept,
   },
   'actors: a timer': {
     async start({ actors }, after, done) {
-      const type = actors.open('timer', { state: {}, methods: { done, set: (self) => self.timers.set('done', { after }) } })
+      const type = actors.open('timer', {
+        state: {},
+        methods: { done, set: (self) => self.timers.set('done', { after }) },
+      })
       await type.host()
       await type.call('ada', 'set')
     },
@@ -115,7 +127,11 @@ within: swept,
   'actors: a backoff': {
     ms: hour,
     async start({ actors }, ms, done) {
-      const type = actors.open('backoff', { state: {}, retry: retried(ms), methods: { run: failingOnce(done) } })
+      const type = actors.open('backoff', {
+        state: {},
+        retry: retried(ms),
+        methods: { run: failingOnce(done) },
+      })
       await type.host()
       await type.tell('ada', 'run')
     },
@@ -124,7 +140,11 @@ within: swept,
     ms: hour,
     within: swept,
     async start({ actors }, timeout, done) {
-      const type = actors.open('timeout', { state: {}, timeout, methods: { run: (self) => untilAborted(self).then(done) } })
+      const type = actors.open('timeout', {
+        state: {},
+        timeout,
+        methods: { run: (self) => untilAborted(self).then(done) },
+      })
       await type.host()
       await type.tell('ada', 'run')
     },
@@ -199,7 +219,12 @@ within: swept,
       await clicks.publish(1)
       const count = { initial: () => 0, add: (sum: number) => sum + 1 }
       await streams.run('views', (flow) =>
-        flow.from(clicks, { idle: '1m' }).keyBy(() => 'all').window('hour', { size: '1h' }, count).map(() => done() ?? 1).to(topics.topic('counts')),
+        flow
+          .from(clicks, { idle: '1m' })
+          .keyBy(() => 'all')
+          .window('hour', { size: '1h' }, count)
+          .map(() => done() ?? 1)
+          .to(topics.topic('counts')),
       )
     },
     ms: hour,
@@ -211,10 +236,12 @@ within: swept,
     },
   },
   'resilience: a circuit breaker closes': {
-within: [0.5, 1.5],
+    within: [0.5, 1.5],
     ms: hour,
     async start({ resilience }, openFor) {
-      const policy = resilience.policy('bank', { breaker: { failures: 1, openFor, maxOpenFor: openFor, shared: true } })
+      const policy = resilience.policy('bank', {
+        breaker: { failures: 1, openFor, maxOpenFor: openFor, shared: true },
+      })
       await fails(policy.run(() => Promise.reject(new Error('down'))))
       return async () => !(await fails(policy.run(() => 1)))
     },
@@ -233,8 +260,8 @@ within: [0.5, 1.5],
       const registration = await discovery.register({ service: 'api', address: '127.0.0.1:80' })
       registration.deregister({ drainFor }).catch(() => {})
       let wasStale = false
-await live.ready
-live.subscribe(({ stale }) => void (wasStale ||= stale))
+      await live.ready
+      live.subscribe(({ stale }) => void (wasStale ||= stale))
       return () => !wasStale && live.current.instances.length === 0
     },
   },

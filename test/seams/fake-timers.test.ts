@@ -15,7 +15,7 @@ async function advance(ms: number): Promise<void> {
 }
 
 async function opened(): Promise<Althing> {
-  const althing = await open('memory:')
+  const althing = await open('memory:', { logger: { log() {} } })
   onTestFinished(() => althing.close())
   return althing
 }
@@ -31,7 +31,10 @@ describe.each(Object.entries(clockCases))('%s', (_, each) => {
   test('ends at its time and not before, with few timers', async () => {
     const althing = await faked()
     const after = vi.spyOn(althing.world.timers, 'after')
-    expect(await runClockCase(althing, { advanceTimersByTimeAsync: advance }, each)).toEqual({ before: false, after: true })
+    expect(await runClockCase(althing, { advanceTimersByTimeAsync: advance }, each)).toEqual({
+      before: false,
+      after: true,
+    })
     expect(after.mock.calls.length).toBeLessThan(10_000)
     await althing.close()
   })
@@ -53,7 +56,10 @@ test('a daily schedule starts a workflow, which adds a job, which sets the timer
   const times: string[] = []
   const users = actors.open('users', {
     state: {},
-    methods: { plan: (self) => self.timers.set('ring', { after: '3h' }), ring: () => void times.push(new Date().toISOString()) },
+    methods: {
+      plan: (self) => self.timers.set('ring', { after: '3h' }),
+      ring: () => void times.push(new Date().toISOString()),
+    },
   })
   await users.host()
   await users.call('ada', 'ring')

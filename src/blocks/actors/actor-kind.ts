@@ -1,3 +1,6 @@
+import { isDate } from '../../core/base/any-realm.ts'
+import type { JsonDialect } from '../../core/base/exact-json.ts'
+import { dialectOf } from '../../core/contracts/values.ts'
 import { byteStringFromText } from '../../core/base/bytes.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { keeps } from '../../core/contracts/compatibility.ts'
@@ -37,6 +40,7 @@ export class ActorKind {
   /** Otherwise only the keys of sagas outlast their receipts. */
   readonly keepsAllKeys: boolean
   readonly keepKeysMs: number
+  readonly dialect: JsonDialect
   readonly defaults: AnyState
   /** Each part, with the start of its keys. */
   readonly parts: ReadonlyMap<string, string>
@@ -59,7 +63,7 @@ export class ActorKind {
   readonly hasPlainTells: boolean
   readonly #targets: readonly ActorTarget[]
 
-  constructor(name: string, options: AnyOptions, world: Pick<World, 'compatibility'> = {}) {
+  constructor(name: string, options: AnyOptions, world: Pick<World, 'compatibility' | 'keepDates'> = {}) {
     this.name = name
     this.keys = new ActorKeys(name)
     assertKnownOptions(options, optionNames)
@@ -89,7 +93,8 @@ export class ActorKind {
     this.keepsAllKeys = options.keepKeysFor !== undefined || this.hasTimeout
     const keepKeysMs = durationArgument('keepKeysFor', options.keepKeysFor ?? '1d', 1)
     this.keepKeysMs = Math.max(keepKeysMs, this.hasTimeout ? this.maxCallMs : 0)
-    this.defaults = frozenJson('state', { ...state })
+    this.dialect = dialectOf(world)
+    this.defaults = frozenJson('state', { ...state }, this.dialect)
     if (!isRecord(methods)) throw invalidArgument('methods', methods, 'an object of functions')
     this.methods = new Map(Object.entries(methods))
     for (const [method, run] of this.methods)
@@ -131,7 +136,7 @@ export class ActorKind {
  * Freezes a value and all that it holds, so that nothing changes the state behind the store's back. Throws `invalid-argument` for a value that would come back
  * from the store as something else.
  */
-export function frozenJson<T>(field: string, value: T, depth = 0): T {
+export function frozenJson<T>(field: string, value: T, dialect: JsonDialect, depth = 0): T {
   if (typeof value !== 'object') {
     const isJson =
       typeof value === 'number'
@@ -152,10 +157,12 @@ export function frozenJson<T>(field: string, value: T, depth = 0): T {
     throw invalidArgument(field, 'circular or too deep', `JSON of at most ${depthMax} levels`)
   if (Array.isArray(value)) {
     for (const each of value)
-      if (frozenJson(field, each, depth + 1) === undefined)
+      if (frozenJson(field, each, dialect, depth + 1) === undefined)
         throw invalidArgument(`an item in ${field}`, each, 'JSON')
-  } else if (isRecord(value)) for (const key in value) frozenJson(field, value[key], depth + 1)
-  else throw invalidArgument(`a value in ${field}`, `a ${value.constructor.name}`, 'JSON')
+  } else if (isRecord(value)) for (const key in value) frozenJson(field, value[key], dialect, depth + 1)
+  else if (!isDate(value)) throw invalidArgument(`a value in ${field}`, `a ${value.constructor.name}`, 'JSON')
+  else if (dialect !== 'dated')
+    throw invalidArgument(`a value in ${field}`, 'a Date', 'JSON, unless you pass keepDates: true to open()')
   return Object.freeze(value)
 }
 

@@ -5,7 +5,7 @@ import { isError } from '../../core/base/any-realm.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { parseExactJson } from '../../core/base/exact-json.ts'
 import { errorFromJson, type ErrorJson, isAlthingError, refusal } from '../../core/contracts/errors.ts'
-import { resultJson, valueJson } from '../../core/contracts/values.ts'
+import { resultJson, valueJson, type ValueDialect } from '../../core/contracts/values.ts'
 import type { Connection, Timers } from '../../core/contracts/world.ts'
 import { actorLimits } from './actor-parts.ts'
 
@@ -120,8 +120,12 @@ function nonceOf(side: number, count: number): Uint8Array {
 }
 
 /** Empty for `undefined`. Throws `invalid-argument` or `too-large`. */
-export function messageJson(field: 'input' | 'the result' | 'error', value: unknown): string {
-  const json = field === 'input' ? valueJson(field, value) : resultJson(field, value)
+export function messageJson(
+  field: 'input' | 'the result' | 'error',
+  value: unknown,
+  dialect: ValueDialect,
+): string {
+  const json = field === 'input' ? valueJson(field, value, dialect) : resultJson(field, value, dialect)
   if (json.length <= actorLimits.messageCharsMax) return json
   throw refusal(
     'too-large',
@@ -130,8 +134,8 @@ export function messageJson(field: 'input' | 'the result' | 'error', value: unkn
 }
 
 /** The value as another process would receive it. */
-export function copyOf(field: 'input' | 'the result', value: unknown): unknown {
-  const json = messageJson(field, value)
+export function copyOf(field: 'input' | 'the result', value: unknown, dialect: ValueDialect): unknown {
+  const json = messageJson(field, value, dialect)
   return json === '' ? undefined : parseExactJson(json)
 }
 
@@ -149,7 +153,7 @@ export function errorJson(error: unknown): string {
   try {
     const fields = typeof error === 'object' ? { ...error } : {}
     const wire: WireError = isAlthingError(error) ? { althing: error.toJSON() } : { name, message, fields }
-    return messageJson('error', wire)
+    return messageJson('error', wire, 'quiet')
   } catch {
     return JSON.stringify({ name, message } satisfies WireError)
   }

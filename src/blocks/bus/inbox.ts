@@ -174,11 +174,17 @@ export class Inbox {
     } catch (error) {
       this.failed++
       const { subject, id } = message.header
-      logUserError(world, 'warn', "a bus subscriber's handler threw; the message is not redelivered", error, {
-        pattern,
-        subject,
-        id,
-      })
+      logUserError(
+        world,
+        'final',
+        "a bus subscriber's handler threw; the message is not redelivered",
+        error,
+        {
+          pattern,
+          subject,
+          id,
+        },
+      )
     }
     this.#slots[slot] = undefined
     this.#freeSlots.push(slot)

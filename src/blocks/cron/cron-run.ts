@@ -2,7 +2,7 @@ import { wishOf } from '../../core/retries/retry-errors.ts'
 import { anySignal } from '../../core/base/any-signal.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
-import { isAbortOf, logUserError } from '../../core/contracts/log-user-error.ts'
+import { isAbortOf, logUserError, type FailureLevel } from '../../core/contracts/log-user-error.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
@@ -53,6 +53,7 @@ export interface PerformOptions {
   readonly active: CronActive
   readonly hold: ExclusiveHold
   readonly timeoutMs: number | undefined
+  readonly levelOf: (wish: CronEnd['wish']) => FailureLevel
   readonly closing: AbortSignal
   readonly run: (run: CronRun) => unknown
 }
@@ -86,7 +87,7 @@ export async function perform(options: PerformOptions): Promise<CronEnd> {
   }
 }
 
-async function settle({ world, name, run }: PerformOptions, handle: CronRun): Promise<CronEnd> {
+async function settle({ world, name, run, levelOf }: PerformOptions, handle: CronRun): Promise<CronEnd> {
   try {
     const text = resultText(await run(handle))
     return { outcome: 'succeeded', result: text }
@@ -94,7 +95,7 @@ async function settle({ world, name, run }: PerformOptions, handle: CronRun): Pr
     if (!isAbortOf(handle.signal, error))
       logUserError(
         world,
-        'warn',
+        handle.signal.aborted ? 'warn' : levelOf(wishOf(error)),
         'a cron handler threw; the run is recorded as failed, and the schedule continues',
         error,
         {

@@ -1,4 +1,6 @@
 import { outlastingTtlMs } from '../../core/block/outages.ts'
+import { logUserError } from '../../core/contracts/log-user-error.ts'
+import { failureLevel } from '../../core/retries/retry-policy.ts'
 import type { ByteString } from '../../core/base/bytes.ts'
 import { jsonBytes } from '../../core/base/json-bytes.ts'
 import type { Operation, Store, TxnReply } from '../../core/contracts/store.ts'
@@ -8,7 +10,7 @@ import type { Fence } from '../../core/block/fencing.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { runKey } from './cron-keys.ts'
-import { perform } from './cron-run.ts'
+import { perform, type PerformOptions } from './cron-run.ts'
 import type { CronActive, CronDefinition, CronRun } from './cron-types.ts'
 import { recordEnd } from './record-end.ts'
 
@@ -99,16 +101,24 @@ export class CronRunner {
 
   async #run(definition: CronDefinition, active: CronActive, hold: ExclusiveHold): Promise<void> {
     const { store, world, name, run } = this.#options
-    const { timeoutMs } = definition
+    const { timeoutMs, backoff, attemptsMax } = definition
+    const levelOf: PerformOptions['levelOf'] = (wish) =>
+      failureLevel(
+        backoff === undefined ? 1 : attemptsMax,
+        active.attempt - 1 - (active.uncounted ?? 0),
+        backoff && wish,
+      )
     const closing = this.#closing.signal
     try {
-      const end = await perform({ world, name, active, hold, timeoutMs, closing, run })
+      const end = await perform({ world, name, active, hold, timeoutMs, closing, run, levelOf })
       if (end.outcome === 'timed-out') {
         const { outcome, error = '' } = end
-        world.logger.log(
-          'warn',
+        logUserError(
+          world,
+          levelOf(end.wish),
           'a cron run exceeded its timeout; it is recorded as timed out, and the schedule continues',
-          { name, run: active.id, outcome, error },
+          error,
+          { name, run: active.id, outcome },
         )
       }
       await recordEnd({ store, world, name, active, hold, end })

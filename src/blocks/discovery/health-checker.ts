@@ -45,7 +45,11 @@ async function keepChecking(options: HealthCheckerOptions): Promise<void> {
       )
     else options.onResult(ok, note)
     const { intervalMs } = timing
-    await pause(forUpkeep(world), options.hasVerdict() ? intervalMs : Math.min(intervalMs, firstIntervalMs), signal)
+    await pause(
+      forUpkeep(world),
+      options.hasVerdict() ? intervalMs : Math.min(intervalMs, firstIntervalMs),
+      signal,
+    )
   }
 }
 

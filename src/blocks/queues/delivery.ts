@@ -1,3 +1,4 @@
+import { dialectOf } from '../../core/contracts/values.ts'
 import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
@@ -180,7 +181,10 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
   }
 
   readonly update: Delivery<Payload>['update'] = async (data) => {
-    const body = jobBody(this.header, dataText(checkLoss(this.#link.world, 'data', data)))
+    const body = jobBody(
+      this.header,
+      dataText(checkLoss(this.#link.world, 'data', data), 'data', dialectOf(this.#link.world)),
+    )
     assertFits('data', Buffer.byteLength(body), limitsOf(this.#link.store.capabilities))
     // On PostgreSQL, a changed job needs a note to complete in an older snapshot: see `noted-deliveries.ts`.
     await this.#claim.change((job) => ({ change: { ...unchanged(job), body, note: job.note || '{}' } }))
@@ -201,12 +205,7 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
   readonly complete = async (transaction: SqlTransaction, result?: unknown): Promise<void> => {
     if (this.compare.length + this.operations.length > 0) throw refusal('invalid-argument', twoEnds)
     const [link, { job }] = [this.#link, this.#claim]
-    const { ifVersion: _, ...change } = completion(
-      link,
-      job,
-      this.#settings,
-      resultText(result, link.store),
-    ).change
+    const { ifVersion: _, ...change } = completion(link, job, this.#settings, resultText(result, link)).change
     this.staged = link.jobs.sql.end(transaction, link.queue, { ...change, ifDelivery: job.delivery })
     await this.staged
   }

@@ -1,7 +1,7 @@
 import { deleteKey, putJson } from '../../core/block/key-operations.ts'
 import type { JobChange, StoredJob } from '../../core/contracts/job-store.ts'
-import { limitsOf, type Operation, type Store } from '../../core/contracts/store.ts'
-import { resultJson } from '../../core/contracts/values.ts'
+import { limitsOf, type Operation } from '../../core/contracts/store.ts'
+import { resultJson, dialectOf } from '../../core/contracts/values.ts'
 import { reject, type RetryWish } from '../../core/retries/retry-errors.ts'
 import { decideRetry } from '../../core/retries/retry-policy.ts'
 import { assertFits, headerIn, type JobFailure, noteOf, noteText } from './job-record.ts'
@@ -19,10 +19,10 @@ export function hasEnded({ state }: Pick<StoredJob, 'state'>): boolean {
 }
 
 /** A result that cannot be kept ends the job with the dead: another attempt could not help. */
-export function resultText(result: unknown, store: Store): string {
+export function resultText(result: unknown, { store, world }: QueueLink): string {
   if (result === undefined) return ''
   try {
-    const text = resultJson('result', result)
+    const text = resultJson('result', result, dialectOf(world))
     assertFits('result', Buffer.byteLength(text), limitsOf(store.capabilities))
     return text
   } catch (error) {

@@ -1,3 +1,4 @@
+import { warnOfNoEffect } from '../../core/contracts/known-options.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import type { Duration } from '../../core/base/duration.ts'
@@ -87,6 +88,8 @@ export function headerFrom(options: JobOptions, atMs: number): JobHeader {
   if (at !== undefined && !Number.isFinite(at?.getTime?.())) throw invalidArgument('at', at, 'a date')
   if (after !== undefined && !Array.isArray(after as unknown))
     throw invalidArgument('after', after, 'a list of jobs or ids')
+  if (delay !== undefined) warnOfNoEffect(options, ['at'], 'on a job that has a delay')
+  if (afterAny && after === undefined) warnOfNoEffect(options, ['afterAny'], 'on a job without after')
   const delayMs = delay === undefined ? undefined : durationArgument('delay', delay)
   return {
     ...messageHeader(options, atMs),

@@ -1,3 +1,4 @@
+import { dialectOf } from '../../core/contracts/values.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { deleteKey } from '../../core/block/key-operations.ts'
 import { keySegment, nameOfSegment } from '../../core/block/names.ts'
@@ -237,7 +238,9 @@ function revival(link: QueueLink, dead: StoredJob, data: unknown, delayMs: numbe
   }
   const body = jobBody(
     header,
-    data === undefined ? dataTextIn(dead.body) : dataText(checkLoss(link.world, 'data', data)),
+    data === undefined
+      ? dataTextIn(dead.body)
+      : dataText(checkLoss(link.world, 'data', data), 'data', dialectOf(link.world)),
   )
   if (data !== undefined) assertFits('data', Buffer.byteLength(body), limitsOf(link.store.capabilities))
   const { job, then } = additionOf(link.keys, id, body, atMs, true, header)

@@ -55,6 +55,7 @@ export interface QueueSettings extends QueueLimits {
   readonly results: { readonly forMs: number; readonly most: number }
 }
 
+export const settingNames = ['concurrency', 'rate', 'perKey', 'attempts', 'backoff', 'results'] as const
 const most = 1_000_000
 
 /** Checked, with the defaults. Throws `invalid-argument`. */

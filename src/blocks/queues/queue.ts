@@ -1,3 +1,4 @@
+import { dialectOf } from '../../core/contracts/values.ts'
 import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { keeps } from '../../core/contracts/compatibility.ts'
 import { inHandlerContext } from '../../core/block/handler-context.ts'
@@ -36,7 +37,8 @@ import { assertFits, encodeRecord, jobBody } from './job-record.ts'
 import { JobResults } from './job-results.ts'
 import type { QueueLink } from './queue-link.ts'
 import type { QueueOverview, ReplayOptions } from './queue-overview.ts'
-import type { QueueSettingsOptions } from './queue-settings.ts'
+import { checkProducerSettings } from './producer-settings.ts'
+import { type QueueSettingsOptions, settingNames } from './queue-settings.ts'
 import { type ReceivedJob, type ReceiveOptions, Receiver } from './receiver.ts'
 import { listRepeats, type RepeatedJob, type RepeatOption, setRepeat } from './repeats.ts'
 import type { JobHandler, JobWorker, WorkerOptions } from './worker.ts'
@@ -141,7 +143,6 @@ export interface QueueParts {
 
 /** Leaves room for `@TIME` in the id of each job. */
 const repeatIdCharsMax = 242
-const settingNames = ['concurrency', 'rate', 'perKey', 'attempts', 'backoff', 'results']
 const writeOptionNames = ['signal', 'timeoutMs', 'fence']
 const maxHoldMs = 30 * 86_400_000
 const lookMs = 50
@@ -158,6 +159,7 @@ export class Queue<Payload = unknown, Result = unknown> {
   readonly #options: QueueOptions<Payload>
   #declared: Promise<void> | undefined
   #isDeclared = false
+  #role: 'producer' | 'worker' | undefined
   readonly #jobsMax: number | undefined
   readonly #waitTimeoutMs: number
   readonly #intake: JobIntake
@@ -339,6 +341,7 @@ export class Queue<Payload = unknown, Result = unknown> {
     if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
     warnOfUnknownOptions(options, ['concurrency', 'prefetch', 'timeout', 'replace'])
     const { concurrency, prefetch, timeout } = withDefaults({ concurrency: 1, prefetch: 0 }, options)
+    this.#role = 'worker'
     return this.#parts.work(inHandlerContext(this.#parts.link.world, handler), {
       concurrency: wholeNumber('concurrency', concurrency, 1, 10_000),
       prefetch: wholeNumber('prefetch', prefetch, 0, 10_000),
@@ -527,10 +530,14 @@ export class Queue<Payload = unknown, Result = unknown> {
 
   /** Checked, and with its type and version. */
   async #encoded(payload: Payload, declares = true): Promise<Encoded> {
+    if (this.#role === undefined) {
+      this.#role = 'producer'
+      checkProducerSettings(this.#parts, this.#options, () => this.#role === 'worker').catch(() => {})
+    }
     const { type, schema } = this.#options
     const checked = type !== undefined || schema === undefined ? payload : await checkedData(schema, payload)
     checkLoss(this.#parts.link.world, 'data', checked)
-    if (type === undefined) return { text: dataText(checked) }
+    if (type === undefined) return { text: dataText(checked, 'data', dialectOf(this.#parts.link.world)) }
     if (declares) {
       this.#declared ??= declareType(this.#parts.link.store, type)
       await this.#declared.catch((error: unknown) => {

@@ -1,3 +1,4 @@
+import { warnOfNoEffect } from '../../core/contracts/known-options.ts'
 import { forUpkeep } from '../../core/contracts/beat.ts'
 import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
@@ -86,6 +87,7 @@ function repeatTimes({ cron, timeZone, every }: RepeatOption): Omit<RepeatHeader
   const everyMs = every === undefined ? undefined : Math.round(durationArgument('every', every))
   if (everyMs !== undefined && everyMs < 1) throw invalidArgument('every', every, "at least '1ms'")
   if (cron !== undefined) cronTimes(cron, timeZone ?? 'UTC')
+  else warnOfNoEffect({ timeZone }, ['timeZone'], 'on a job that repeats with every')
   return { cron, timeZone, everyMs }
 }
 

@@ -1,3 +1,4 @@
+import { nameOfSegment } from '../../core/block/names.ts'
 import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { withinScope } from '../../core/block/call-scope.ts'
 import { keeps } from '../../core/contracts/compatibility.ts'
@@ -25,7 +26,7 @@ import { failAndAwait, failAndHold, type Overrun, postponeIfHeld } from './job-p
 import { noteOf } from './job-record.ts'
 import { jobScope } from './job-scope.ts'
 import { type JobUpdate, type QueueLink, withWrites } from './queue-link.ts'
-import type { QueueSettings } from './queue-settings.ts'
+import { type QueueSettings, queueSettings } from './queue-settings.ts'
 import { startUpkeep } from './queue-upkeep.ts'
 import { unclaimed } from './upgrade/job-lender.ts'
 import { WorkerInterop } from './upgrade/worker-interop.ts'
@@ -58,6 +59,8 @@ export interface WorkerOptions<Payload> {
 
 const vetoRetryMs = 500
 const newerAfterMs = 10_000
+const workerLost = { reason: 'worker-lost', message: 'its worker stopped or lost its lease' } as const
+const deadMessage = 'a job failed and will not be retried; moving it to the dead-letter queue'
 /** A retry waits this many timeouts for a handler that ignores its signal, up to `maxOverrunMs`. */
 const overrunTimeouts = 10
 const maxOverrunMs = 60_000
@@ -91,16 +94,13 @@ export class JobWorker<Payload = unknown> {
     this.#interop = new WorkerInterop(parts)
     this.#loop = new ClaimLoop({
       ...parts,
+      ownSettings: JSON.stringify(settings) === JSON.stringify(queueSettings()) ? undefined : settings,
       lendsJobs: !link.excludesOldWorkers,
       concurrency: options.concurrency,
       prefetch: options.prefetch,
       work: (claim) => this.#work(claim),
       recover: (job) =>
-        failure(link, job, settings, {
-          reason: 'worker-lost',
-          message: 'its worker stopped or lost its lease',
-          worker: job.worker,
-        }),
+        this.#logged(failure(link, job, settings, { ...workerLost, worker: job.worker }), workerLost),
       onJoin: (member) => this.#join(member),
       onLook: (status) => {
         this.#upkeep?.(status)
@@ -191,7 +191,9 @@ export class JobWorker<Payload = unknown> {
     try {
       delivery = new ActiveDelivery(link, claim, this.#settings)
     } catch (error) {
-      await claim.end((job) => death(link, job, failureFrom(error, job.worker, link.world)))
+      await claim.end((job) =>
+        this.#logged(death(link, job, failureFrom(error, job.worker, link.world)), error),
+      )
       return
     }
     let ending: Promise<AlthingError | undefined>
@@ -200,7 +202,7 @@ export class JobWorker<Payload = unknown> {
       for (const check of delivery.checks) await check
       ending =
         delivery.staged === undefined
-          ? this.#complete(claim, delivery, resultText(returned, link.store))
+          ? this.#complete(claim, delivery, resultText(returned, link))
           : this.#endStaged(claim, delivery)
     } catch (error) {
       ending =
@@ -268,7 +270,9 @@ export class JobWorker<Payload = unknown> {
         fields,
       )
     }
-    await claim.end((job) => failure(link, job, this.#settings, failureFrom(refused, job.worker, link.world)))
+    await claim.end((job) =>
+      this.#logged(failure(link, job, this.#settings, failureFrom(refused, job.worker, link.world)), refused),
+    )
     return refused
   }
 
@@ -321,19 +325,21 @@ export class JobWorker<Payload = unknown> {
     return undefined
   }
 
+  /** For a job that may die although its handler did not throw. */
+  #logged(update: JobUpdate, error: unknown): JobUpdate {
+    const { world, keys } = this.#link
+    const { id, state } = update.change
+    if (state === 'dead')
+      logUserError(world, 'error', deadMessage, error, { queue: keys.name, job: nameOfSegment(id) })
+    return update
+  }
+
   #logFailure(delivery: Delivery, error: unknown, isDead: boolean): void {
     const isStopped = isAbortOf(delivery.signal, error) && !isAlthingError(error, 'timeout')
     if (isStopped || wishOf(error).isUncounted === true) return
     const { world, keys } = this.#link
     const job = { queue: keys.name, job: delivery.id, attempt: delivery.attempt }
-    if (isDead)
-      logUserError(
-        world,
-        'error',
-        'a job failed and will not be retried; moving it to the dead-letter queue',
-        error,
-        job,
-      )
+    if (isDead) logUserError(world, 'error', deadMessage, error, job)
     else
       logUserError(
         world,

@@ -79,7 +79,7 @@ export class KeptMessages {
 }
 
 function jsonOf(data: unknown): string {
-  const text = valueJson('data', data)
+  const text = valueJson('data', data, 'quiet')
   if (text === '') throw invalidArgument('data', data, 'a value that JSON can hold')
   return text
 }

@@ -5,7 +5,7 @@ import { keeps } from '../../core/contracts/compatibility.ts'
 import { byteCount } from '../../core/contracts/byte-size.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
-import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { assertKnownOptions, warnOfNoEffect } from '../../core/contracts/known-options.ts'
 import { logLimits, type TopicSettings } from '../../core/contracts/log.ts'
 import { checkOneOf } from '../../core/contracts/log-arguments.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
@@ -101,6 +101,7 @@ export function consumeSettings(
   const { assignment, commit, from, unreadable } = given
   checkOneOf('assignment', assignment, assignments)
   checkOneOf('commit', commit, ['auto', 'manual'])
+  if (commit === 'manual') warnOfNoEffect(options, ['commitEvery'], "with commit: 'manual'")
   checkOneOf('unreadable', unreadable, ['fail', 'skip'])
   checkPosition('from', from)
   if (typeof from === 'object' && !('time' in from))

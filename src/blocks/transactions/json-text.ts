@@ -1,12 +1,24 @@
+import type { World } from '../../core/contracts/world.ts'
+import { dialectOf } from '../../core/contracts/values.ts'
 import { textFromBytes } from '../../core/base/bytes.ts'
 import { boundedJson, boundedResult } from '../../core/messages/bounded-json.ts'
 
 /** What a user's function has returned, as it is stored. Throws `invalid-argument` or `too-large`. */
-export function jsonText(field: string, value: unknown, bytesMax?: number): string {
-  return textFromBytes(boundedResult(field, value, bytesMax))
+export function jsonText(
+  world: Pick<World, 'keepDates'>,
+  field: string,
+  value: unknown,
+  bytesMax?: number,
+): string {
+  return textFromBytes(boundedResult(field, value, bytesMax, dialectOf(world)))
 }
 
 /** The same for an argument. */
-export function inputText(field: string, value: unknown, bytesMax?: number): string {
-  return textFromBytes(boundedJson(field, value, bytesMax))
+export function inputText(
+  world: Pick<World, 'keepDates'>,
+  field: string,
+  value: unknown,
+  bytesMax?: number,
+): string {
+  return textFromBytes(boundedJson(field, value, bytesMax, dialectOf(world)))
 }

@@ -113,7 +113,8 @@ export class Activity {
   #succeed(result: unknown): void {
     const [execution, step, work] = [this.#execution, this.#step, this.#work]
     try {
-      if (work === step) execution.complete(step, jsonText('its result', result, payloadBytesMax))
+      if (work === step)
+        execution.complete(step, jsonText(this.#execution.world, 'its result', result, payloadBytesMax))
       else execution.lifecycle.complete(step, undefined, work)
     } catch (error) {
       // It has happened, so another attempt would do harm and no good.
@@ -151,7 +152,7 @@ export class Activity {
     for (let conflicts = 0; conflicts < conflictsMax; conflicts++) {
       const data = new StoreChanges(journal.parts.store)
       const value = await this.#invoke((context) => this.#options.run(context, data))
-      const result = work === step ? textWithin('its result', value) : undefined
+      const result = work === step ? textWithin(this.#execution.world, 'its result', value) : undefined
       if (lifecycle.refusesResult(result)) throw reject(refusal('too-large', resultsTooLarge))
       const complete = (): (() => void) => lifecycle.complete(step, result, work)
       const outcome = await scheduler.busy(journal.saveWith(data.request, complete))
@@ -196,7 +197,11 @@ export class Activity {
         if (attempt.isOver) return
         const textOf = sagaKeeps(record, 'saga-limits') ? jsonText : textWithin
         if (progress !== undefined)
-          lifecycle.noteStep(step, { progress: textOf('progress', progress, valueBytesMax) }, work)
+          lifecycle.noteStep(
+            step,
+            { progress: textOf(execution.world, 'progress', progress, valueBytesMax) },
+            work,
+          )
         attempt.beat(() => void execution.stopIfRollingBack([attempt]))
       },
       get signal() {
@@ -247,7 +252,9 @@ export class Activity {
     if (!hasStopped) lifecycle.noteStep(step, { isAbandoned: true })
     if (returned === undefined || step.undo === undefined) return
     try {
-      lifecycle.noteStep(step, { result: jsonText('its result', returned, payloadBytesMax) })
+      lifecycle.noteStep(step, {
+        result: jsonText(this.#execution.world, 'its result', returned, payloadBytesMax),
+      })
     } catch {
       // The compensation gets `undefined`, as after any failure.
     }

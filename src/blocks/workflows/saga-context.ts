@@ -140,7 +140,8 @@ export class SagaContext implements Saga {
       const send = (reply: Reply): Promise<void> => (replied ??= this.#reply(name, id, reply))
       return {
         value: value as Value,
-        reply: (result) => send({ value: jsonText('the reply', result, valueBytesMax) }),
+        reply: (result) =>
+          send({ value: jsonText(this.#execution.world, 'the reply', result, valueBytesMax) }),
         reject: (error) => send({ error: storedError(error) }),
       }
     })
@@ -229,7 +230,12 @@ export class SagaContext implements Saga {
   }
 
   continueAsNew(input?: unknown): Promise<never> {
-    this.nextInput = inputText('input', checkLoss(this.#rules, 'input', input), payloadBytesMax)
+    this.nextInput = inputText(
+      this.#execution.world,
+      'input',
+      checkLoss(this.#rules, 'input', input),
+      payloadBytesMax,
+    )
     return this.#execution.scheduler.halt()
   }
 
@@ -239,7 +245,12 @@ export class SagaContext implements Saga {
 
   setState(value: unknown): void {
     const { attempts, lifecycle, record } = this.#execution
-    const state = inputText('state', checkLoss(this.#rules, 'state', value), valueBytesMax)
+    const state = inputText(
+      this.#execution.world,
+      'state',
+      checkLoss(this.#rules, 'state', value),
+      valueBytesMax,
+    )
     if (!this.#isReplaying) lifecycle.note({ isSharedByStep: attempts.size > 0 || undefined })
     else if (record.isSharedByStep === true) return
     this.#state = state

@@ -315,7 +315,12 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     warnOfUnknownOptions(options, ['step', 'result', ...callOptionNames])
     const what = {
       name: options.step,
-      result: inputText('result', checkLoss(this.#parts.world, 'result', options.result), valueBytesMax),
+      result: inputText(
+        this.#parts.world,
+        'result',
+        checkLoss(this.#parts.world, 'result', options.result),
+        valueBytesMax,
+      ),
     }
     return await this.#withSaga(id, options, (path) => skip(this.#parts, path, what, callOf(options)))
   }
@@ -405,7 +410,12 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     return {
       queue: this.#form.queue,
       name: checkedName('signal', name),
-      value: inputText('value', checkLoss(this.#parts.world, 'value', value), valueBytesMax),
+      value: inputText(
+        this.#parts.world,
+        'value',
+        checkLoss(this.#parts.world, 'value', value),
+        valueBytesMax,
+      ),
       key: key === undefined ? undefined : checkedKey('key', key),
     }
   }

@@ -155,7 +155,7 @@ export class SagaRun {
     const { definition, record, scheduler } = this.#execution
     try {
       const result = await definition.body(this.#saga, valueIn(record.input))
-      this.#result = jsonText('result', result, payloadBytesMax)
+      this.#result = jsonText(this.#execution.world, 'result', result, payloadBytesMax)
     } catch (error) {
       if (isBug(error, this.#throwSite, record)) this.#suspend(error)
       else if (record.state === 'running') this.#fail(error)

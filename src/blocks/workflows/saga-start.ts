@@ -38,7 +38,7 @@ export function newRecord(
     nonce: randomId(world, 16),
     queue: form.queue,
     atMs,
-    input: inputText('input', checkLoss(world, 'input', input), payloadBytesMax),
+    input: inputText(world, 'input', checkLoss(world, 'input', input), payloadBytesMax),
     deadlineMs: timeout === undefined ? undefined : atMs + durationArgument('timeout', timeout, 1),
     keepMs: durationArgument('keepFor', keepFor, 1_000),
     state: 'running',

@@ -42,7 +42,7 @@ export class SqlSteps<Connection> {
     return this.#withRow(key, { ...settings, signal }, async (connection, row) => {
       if (row?.result === null) throw reject('the SQL step was abandoned, and can no longer commit')
       if (row !== undefined) return valueIn(row.result)
-      const result = textWithin('its result', await work(connection))
+      const result = textWithin(this.#table.world, 'its result', await work(connection))
       await this.#table.afterWork(
         connection,
         'update TABLE set result = ? where id = ?',

@@ -88,7 +88,7 @@ export function recordOf(history: SagaHistory): SagaRecord {
     const ending = {
       state,
       isLost: outcome === 'lost',
-      result: jsonText('result', step.result, Infinity),
+      result: jsonText({ keepDates: true }, 'result', step.result, Infinity),
       error: step.failure,
       cause: step.cause,
     }
@@ -104,7 +104,7 @@ export function recordOf(history: SagaHistory): SagaRecord {
     checkedFrom,
     steps,
     isFinal,
-    input: jsonText('input', history.input, Infinity),
+    input: jsonText({ keepDates: true }, 'input', history.input, Infinity),
     patches: history.patches.map((name) => [name, 0]),
   }
 }

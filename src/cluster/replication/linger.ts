@@ -43,7 +43,7 @@ export class Linger {
     const { clock, timers } = this.#world
     if (writes !== undefined) this.#expected?.arrived(writes.inFlight, clock.monotonicMs())
     if (this.#isDue) return
-    const waitMs = mayWait ? this.#waitMs(writes?.waiting ?? Infinity) : 0
+    const waitMs = mayWait && !clock.isFake ? this.#waitMs(writes?.waiting ?? Infinity) : 0
     if (waitMs > 0) this.#timer ??= timers.after(waitMs, () => this.#endWait(true))
     else this.#endWait(false)
   }

@@ -1,7 +1,9 @@
-import { invalidArgument } from '../../core/contracts/errors.ts'
-import { type Althing, open } from '../../blocks/althing.ts'
+import { quietWorld, simulatedPlaceOf } from '../../engines/open/open-engine.ts'
+import { declaredAdapters } from '../../blocks/declared-adapters.ts'
+import { detached } from '../../core/base/async-context.ts'
+import { Althing, open } from '../../blocks/althing.ts'
 import type { Any } from './any.ts'
-import { refuseUnknown } from './lacking.ts'
+import { type Target, targetOf } from './redis-target.ts'
 
 /** BullMQ-style connection options. Jobs are stored in this Redis, under Althing's own keys. */
 export interface RedisAddress {
@@ -25,9 +27,10 @@ interface IoredisClient {
 }
 
 /**
- * Where jobs are stored: an engine URL such as `'file:./data'`, the result of `open()`, or a Redis address.
+ * Where jobs are stored: an engine URL such as `'file:./data'`, the result of `open()`, or any Redis options or
+ * client that BullMQ takes.
  */
-export type ConnectionOptions = string | Althing | RedisAddress | IoredisClient
+export type ConnectionOptions = string | Althing | RedisAddress | IoredisClient | Record<string, Any>
 
 interface SharedStore {
   readonly althing: Promise<Althing>
@@ -35,17 +38,19 @@ interface SharedStore {
 }
 
 /** Queues and workers that name the same address have one store. The last of them to close closes it. */
-const shared = new Map<string, SharedStore>()
+const shared = new Map<unknown, SharedStore>()
 
 /** The store of one queue, worker or the like. */
 export class Connection {
   readonly #given: Althing | undefined
-  readonly #url: string
+  readonly #target: Target
+  readonly #key: unknown
   #used: SharedStore | undefined
 
   constructor(connection: ConnectionOptions) {
-    this.#given = typeof connection === 'object' && 'raw' in connection ? connection : undefined
-    this.#url = this.#given === undefined ? urlOf(connection as string | RedisAddress) : ''
+    this.#given = 'raw' in Object(connection) ? (connection as Althing) : undefined
+    this.#target = targetOf(this.#given === undefined ? connection : '')
+    this.#key = 'client' in this.#target ? this.#target.client : JSON.stringify(this.#target)
   }
 
   /** Opens it at the first call, and again where that has failed. */
@@ -55,7 +60,7 @@ export class Connection {
     try {
       return await used.althing
     } catch (error) {
-      if (shared.get(this.#url) === used) shared.delete(this.#url)
+      if (shared.get(this.#key) === used) shared.delete(this.#key)
       if (this.#used === used) this.#used = undefined
       throw error
     }
@@ -67,48 +72,22 @@ export class Connection {
     if (used === undefined) return
     used.users -= 1
     if (used.users > 0) return
-    if (shared.get(this.#url) === used) shared.delete(this.#url)
+    if (shared.get(this.#key) === used) shared.delete(this.#key)
     await (await used.althing).close()
   }
 
   #share(): SharedStore {
-    const used = shared.get(this.#url) ?? { althing: open(this.#url), users: 0 }
-    shared.set(this.#url, used)
+    const used = shared.get(this.#key) ?? { althing: openTarget(this.#target), users: 0 }
+    shared.set(this.#key, used)
     used.users += 1
     this.#used = used
     return used
   }
 }
 
-function isIoredis(connection: object): connection is IoredisClient {
-  return 'options' in connection && 'isCluster' in connection && connection.isCluster === false
-}
-
-function urlOf(connection: string | RedisAddress | IoredisClient): string {
-  if (typeof connection === 'string') return connection
-  const allowed = "an address such as 'file:./data', what open() returned, or { host, port } of a Redis"
-  if (typeof connection !== 'object' || connection === null)
-    throw invalidArgument('connection', connection, allowed)
-  if (isIoredis(connection)) {
-    const { host, port, username, password, db, tls, path, sentinels, keyPrefix } = connection.options
-    const address = Object.entries({ host, port, username, password, db, tls, path, sentinels, keyPrefix })
-    return urlOf(Object.fromEntries(address.filter(([, value]) => value)))
-  }
-  if ('duplicate' in connection || 'sendCommand' in connection)
-    throw invalidArgument(
-      'connection',
-      'a client of Redis',
-      `${allowed}: for a client, write 'redis://HOST:PORT'`,
-    )
-  refuseUnknown('connection', connection, [
-    ...['host', 'port', 'username', 'password', 'db', 'tls', 'url'],
-    // Althing connects and retries by its own rules.
-    ...['maxRetriesPerRequest', 'enableReadyCheck', 'enableOfflineQueue', 'lazyConnect', 'retryStrategy'],
-  ])
-  if (connection.url !== undefined) return connection.url
-  const { host = '127.0.0.1', port = 6379, username = '', password, db = 0, tls } = connection
-  if (tls !== undefined) refuseUnknown('connection.tls', tls, [])
-  const user =
-    password === undefined ? '' : `${encodeURIComponent(username)}:${encodeURIComponent(password)}@`
-  return `${tls === undefined ? 'redis' : 'rediss'}://${user}${host.includes(':') ? `[${host}]` : host}:${port}/${db}`
+async function openTarget(target: Target): Promise<Althing> {
+  if ('url' in target && (target.more === undefined || simulatedPlaceOf({}))) return await open(target.url)
+  const { connectRedis } = await import('../../engines/redis/open-redis-store.ts')
+  const world = quietWorld('.')
+  return new Althing(await detached(() => connectRedis(world, target, declaredAdapters())), world)
 }

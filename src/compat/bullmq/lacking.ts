@@ -9,12 +9,6 @@ export function lacking(what: string, instead?: string): AlthingError {
   })
 }
 
-/** Throws for an option that is set and not among `known`. */
-export function refuseUnknown(owner: string, options: object, known: readonly string[]): void {
-  for (const [name, value] of Object.entries(options))
-    if (value !== undefined && !known.includes(name)) throw lacking(`the option ${name} of ${owner}`)
-}
-
 /** Gives a class the methods that BullMQ has there: each throws, and says its name. */
 export function refuseMethods(type: { readonly prototype: object }, names: string): void {
   for (const name of names.split(' '))

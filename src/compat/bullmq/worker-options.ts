@@ -1,3 +1,4 @@
+import { warnOfNoEffect } from '../../core/contracts/known-options.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { checkedRate, type RateLimit } from './storage/queue-limits.ts'
 import { badOption } from './errors.ts'
@@ -55,10 +56,12 @@ export interface WorkerOptions extends QueueBaseOptions, SandboxSettings {
   readonly maximumRateLimitDelay?: number
 }
 
+const withoutEffect = ['stalledInterval', 'lockRenewTime', 'runRetryDelay', 'maximumRateLimitDelay'] as const
+
 export const workerOptionNames = [
   ...['concurrency', 'limiter', 'autorun', 'removeOnComplete', 'removeOnFail', 'metrics', 'lockDuration'],
   ...['skipLockRenewal', 'skipStalledCheck', 'maxStalledCount', 'maxStartedAttempts', 'drainDelay'],
-  ...['stalledInterval', 'lockRenewTime', 'runRetryDelay', 'maximumRateLimitDelay'],
+  ...withoutEffect,
   ...['useWorkerThreads', 'workerForkOptions', 'workerThreadsOptions'],
 ]
 
@@ -80,6 +83,7 @@ export function checkedWorkerOptions(options: WorkerOptions): WorkerOptions {
     check(field, (value) => value >= 0, 'greater or equal than 0')
   for (const field of ['stalledInterval', 'drainDelay', 'lockDuration'] as const)
     check(field, (value) => value > 0, 'greater than 0')
+  warnOfNoEffect(options, withoutEffect, 'in althing/bullmq')
   const limiter = options.limiter && checkedRate(options.limiter)
   return withDefaults({ concurrency: 1, autorun: true }, { ...options, limiter })
 }

@@ -1,15 +1,17 @@
 // JSON that keeps all digits of a `bigint`, and notices what `JSON.stringify` would lose.
+import { isDate } from './any-realm.ts'
 import { markedCollection, markedNumber, markOfCollection, markOfNumber } from './marked-json.ts'
 
 /**
  * How a text tells a `bigint` from a number beyond 2^53. Other parsers take the tab for white space.
  *
  * - `internal`: only Althing writes it. Plain digits are a number; a `bigint` ends with a tab.
+ * - `dated`: as `internal`, and the text of a `Date` ends with a tab too. It is read as `internal`.
  * - `lossless`: as `internal`, and tabs also mark `NaN`, `Infinity`, a `Map`, a `Set` and a typed array.
  * - `shared`: other programs write it too. Plain digits are a `bigint`; a number ends with a tab.
  * - `store`: as `shared`, but a number has an exponent, and -0 is kept. Conditions compare these bytes, so they must never change.
  */
-export type JsonDialect = 'internal' | 'lossless' | 'shared' | 'store'
+export type JsonDialect = 'internal' | 'dated' | 'lossless' | 'shared' | 'store'
 
 /** A part of a value that would not come back as it is. */
 export interface Misfit {
@@ -55,7 +57,7 @@ function isPlainJson(value: unknown, depth = 0): boolean {
 }
 
 function isOwn(dialect: JsonDialect): boolean {
-  return dialect === 'internal' || dialect === 'lossless'
+  return dialect === 'internal' || dialect === 'dated' || dialect === 'lossless'
 }
 
 function hasToJson(value: unknown): value is { toJSON(name: string): unknown } {
@@ -85,6 +87,8 @@ class JsonWriter {
   textOf(given: unknown): string | undefined {
     let value = given
     if (hasToJson(given)) {
+      if (this.#dialect === 'dated' && isDate(given) && !Number.isNaN(given.getTime()))
+        return `"${given.toISOString()}"\t`
       this.#report(
         'converted',
         given,
@@ -210,6 +214,7 @@ function isLongInteger(text: string): boolean {
 
 /** A number, or a text with the colon that makes a name of it. */
 const token = /"[^"\\]*(?:\\.[^"\\]*)*"(\s*:)?|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g
+const isoDate = /^"[+-]?\d+-\d\d-\d\dT[\d:.]{12}Z"$/
 /** Only these can be numbers that JavaScript cannot hold. */
 const suspicious = /(?:^|[\s:,[])-?(?:\d{16}|[\d.]+[eE]\+?\d{3})/
 /** In a short text, a look at the parsed numbers costs less than that search. */
@@ -235,11 +240,12 @@ function hasHugeNumber(value: unknown): boolean {
 function withMarkedParts(text: string, dialect: JsonDialect): unknown {
   const marked = text.replace(token, (part: string, colon: string | undefined, at: number) => {
     if (colon !== undefined) return part
+    const hasTab = text[at + part.length] === '\t'
+    if (hasTab && isOwn(dialect) && isoDate.test(part)) return `"\\u0000d${part.slice(1)}`
     if (part.startsWith('"')) return part.startsWith('"\\u0000') ? `"\\u0000${part.slice(1)}` : part
     if (!Number.isFinite(Number(part)))
       throw new RangeError(`${part} in the JSON text is too large for a JavaScript number`)
     if (!(isOwn(dialect) ? /^-?\d+$/.test(part) : isLongInteger(part))) return part
-    const hasTab = text[at + part.length] === '\t'
     const isNumber = isOwn(dialect) ? !hasTab : hasTab && String(Number(part)) === part
     return isNumber ? part : `"\\u0000${part}"`
   })
@@ -258,6 +264,7 @@ function revived(_: string, part: unknown): unknown {
   if (typeof part === 'object' && part !== null && 'build' in part && typeof part.build === 'function')
     return part.build(Object.values(part).slice(0, -1))
   if (typeof part !== 'string' || !part.startsWith('\0')) return part
+  if (part[1] === 'd') return new Date(part.slice(2))
   if (part[1] === 'n') return markedNumber(Number(part.slice(2)))
   if (part[1] === 'c') return (items: unknown[]) => markedCollection(Number(part.slice(2)), items)
   return part[1] === '\0' ? part.slice(1) : BigInt(part.slice(1))

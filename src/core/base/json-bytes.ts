@@ -1,8 +1,8 @@
 import { bytesFromText, textFromBytes } from './bytes.ts'
 import { parseExactJson, exactJson, type JsonDialect } from './exact-json.ts'
 
-export function jsonBytes(value: unknown): Uint8Array {
-  return bytesFromText(exactJson(value))
+export function jsonBytes(value: unknown, dialect?: JsonDialect): Uint8Array {
+  return bytesFromText(exactJson(value, dialect))
 }
 
 /** The object that the bytes are as JSON; `undefined` when they are none. Its fields may be anything: look at those that matter. */

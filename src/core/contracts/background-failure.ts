@@ -1,3 +1,4 @@
+import { thrownIn } from './log-user-error.ts'
 import { failureText } from '../base/failure-text.ts'
 import { type ErrorCode, isAlthingError } from './errors.ts'
 import { pause } from './waiting.ts'
@@ -79,7 +80,9 @@ export function reportFailure(
       ? !isOutage || nowMs - streak.firstMs >= graceMs
       : !isPermanent(error) && nowMs - streak.warnedMs >= reminderMs
   if (isDue) streak.warnedMs = nowMs
-  logger.log(isDue ? 'warn' : 'debug', message, { ...subject, code, error: failureText(error) })
+  const fields = { ...subject, code, error: failureText(error) }
+  thrownIn.set(fields, { thrown: error })
+  logger.log(isDue ? 'warn' : 'debug', message, fields)
   noteFailure(logger, message, error, subject)
   return isPermanent(error) ? Math.min(maxRecheckMs, nowMs - streak.firstMs) : 0
 }

@@ -1,7 +1,8 @@
 // A misspelt option leaves its default in force, unnoticed. Its value is never shown: it may be a secret.
 import { invalidArgument, refusal } from './errors.ts'
 
-const warned = new Set<string>()
+/** The subjects by code, so that one kind of warning cannot crowd out the others. */
+const warned = new Map<string, Set<string>>()
 const warningsMax = 100
 
 /** Throws `invalid-argument`. */
@@ -34,6 +35,17 @@ export function warnOfIgnoredOption(call: string, options: object | undefined, n
   warnOnce('ALTHING_UNKNOWN_OPTION', `${call} ${name}`, `${call} ignores the option ${name}${effect}`)
 }
 
+/** For valid options that do nothing in this case. Warns once of each that is set and not `false`. */
+export function warnOfNoEffect<Options>(
+  options: Options,
+  names: readonly (keyof Options & string)[],
+  when: string,
+): void {
+  for (const name of names)
+    if ((options[name] ?? false) !== false)
+      warnOnce('ALTHING_NO_EFFECT', name + when, `the option ${name} has no effect ${when}`)
+}
+
 /** For a write that cannot check a fence: its caller would believe that it is safe. Throws `invalid-argument`. */
 export function refuseFence(options: object): void {
   if ((options as { fence?: unknown } | undefined)?.fence === undefined) return
@@ -44,9 +56,9 @@ export function refuseFence(options: object): void {
 
 /** A process warning, once for each code and subject. */
 export function warnOnce(code: string, subject: string, text: string): void {
-  const id = `${code} ${subject}`
-  if (warned.has(id) || warned.size >= warningsMax) return
-  warned.add(id)
+  const subjects = warned.get(code) ?? new Set()
+  if (subjects.has(subject) || subjects.size >= warningsMax) return
+  warned.set(code, subjects.add(subject))
   globalThis.process?.emitWarning(text, { type: 'AlthingWarning', code })
 }
 

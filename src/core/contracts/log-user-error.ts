@@ -5,20 +5,28 @@ import type { LogLevel, World } from './world.ts'
 const maxCauses = 3
 const maxStackLength = 8_000
 
+/** `final` is an error to the application's logger. To others it stays the warning that earlier releases wrote. */
+export type FailureLevel = LogLevel | 'final'
+
+/** What was thrown, by the fields of its log line. Only the application's logger gets it. */
+export const thrownIn = new WeakMap<object, { readonly thrown: unknown; readonly isFinal?: boolean }>()
+
 /**
  * Logs what a user's function threw, as the fields `error` and `stack`. `subject` names what the function was working
  * on: the queue and the job's id, never the payload.
  */
 export function logUserError(
   world: Pick<World, 'logger' | 'isSimulated'>,
-  level: LogLevel,
+  level: FailureLevel,
   message: string,
   thrown: unknown,
   subject: Readonly<Record<string, unknown>>,
 ): void {
   // Stacks hold paths, and a seed must print the same report in every folder.
   const stack = world.isSimulated === true ? '' : stacksOf(thrown).join('\ncaused by: ')
-  world.logger.log(level, message, { ...subject, error: failureText(thrown), ...(stack !== '' && { stack }) })
+  const fields = { ...subject, error: failureText(thrown), ...(stack !== '' && { stack }) }
+  thrownIn.set(fields, { thrown, isFinal: level === 'final' })
+  world.logger.log(level === 'final' ? 'warn' : level, message, fields)
 }
 
 /** Calls a user's listener in no caller's context. `failed` gets what it throws or rejects with. */

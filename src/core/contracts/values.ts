@@ -1,4 +1,5 @@
 // The one rule for users' values: see docs/guides/store.md. Each function throws `invalid-argument`, naming the place, and gives '' for `undefined`.
+import { isDate } from '../base/any-realm.ts'
 import { keeps } from './compatibility.ts'
 import { errorText } from '../base/error-text.ts'
 import { exactJson, type JsonDialect, type Misfit, parseExactJson } from '../base/exact-json.ts'
@@ -6,13 +7,21 @@ import { AlthingError, invalidArgument, isAlthingError } from './errors.ts'
 import { warnOnce } from './known-options.ts'
 import type { World } from './world.ts'
 
+/** `quiet` is `internal` without the warning for a `Date`, where readers expect its text. */
+export type ValueDialect = JsonDialect | 'quiet'
+
+/** For the values of jobs, workflows and actors. */
+export function dialectOf(world: Pick<World, 'keepDates'>): JsonDialect {
+  return world.keepDates === true ? 'dated' : 'internal'
+}
+
 /** For a value in the store, which later updates build on. Refuses a part whose content JSON would lose. */
 export function storedJson(field: string, value: unknown): string {
   return checkedJson(field, value, 'store', ({ kind }) => kind === 'converted')
 }
 
 /** For a job, message or input. Like `JSON.stringify` it writes a `NaN` as `null` and a `Map` as `{}`, but it warns of each such loss once. */
-export function valueJson(field: string, value: unknown, dialect: JsonDialect = 'internal'): string {
+export function valueJson(field: string, value: unknown, dialect: ValueDialect = 'internal'): string {
   return checkedJson(field, value, dialect, (misfit) => {
     if (misfit.kind === 'lost') warnOfLoss(field, misfit)
     return misfit.kind === 'converted' || misfit.kind === 'lost'
@@ -45,7 +54,7 @@ export function unchangedJson(field: string, value: unknown, dialect: JsonDialec
  * For what a handler returns. Handlers often return an object by accident, so only lost entries and numbers get a warning.
  * A small `bigint`, such as an ORM's row count, is kept: a refusal would fail work that is already done.
  */
-export function resultJson(field: string, value: unknown, dialect: JsonDialect = 'internal'): string {
+export function resultJson(field: string, value: unknown, dialect: ValueDialect = 'internal'): string {
   return checkedJson(field, value, dialect, (misfit) => {
     const { kind, part } = misfit
     const hasContent = part instanceof Map || part instanceof Set ? part.size > 0 : typeof part === 'number'
@@ -73,15 +82,26 @@ function warnOfLoss(field: string, { place, shown, allowed }: Misfit): void {
   )
 }
 
+function warnOfDate(place: string): void {
+  const advice =
+    'Store a string or a number. For jobs, workflows and actors, you can pass keepDates: true to open()'
+  warnOnce(
+    'ALTHING_DATE_AS_TEXT',
+    place.replace(/\d+/g, ''),
+    `${place} is a Date, but is read back as text. ${advice}`,
+  )
+}
+
 function checkedJson(
   field: string,
   value: unknown,
-  dialect: JsonDialect,
+  dialect: ValueDialect,
   accepts: (misfit: Misfit) => boolean,
 ): string {
   try {
-    return exactJson(value, dialect, (misfit) => {
+    return exactJson(value, dialect === 'quiet' ? 'internal' : dialect, (misfit) => {
       if (!accepts(misfit)) throw invalidArgument(field + misfit.place, misfit.shown, misfit.allowed)
+      if (dialect === 'internal' && isDate(misfit.part)) warnOfDate(field + misfit.place)
     })
   } catch (cause) {
     const details = isAlthingError(cause) ? cause.details : { field }

@@ -20,6 +20,8 @@ export interface World {
   readonly maxOutageMs?: number | undefined
   /** The `compatibility` option of `open`. Default: `ALTHING_COMPATIBILITY`. */
   readonly compatibility?: Compatibility | undefined
+  /** @internal The `keepDates` option of `open`. */
+  readonly keepDates?: boolean
 }
 
 /** The release whose behaviour applies where two releases contradict each other. */

@@ -263,7 +263,8 @@ export class LeaseKeeper {
 
   #extend({ id, slot }: KeptLeaseHandle): void {
     this.#hasExtended = true
-      if (this.#store.extendLease?.(id, Infinity)) this.#slots.advanceSentMs(slot, this.#world.clock.monotonicMs())
+    if (this.#store.extendLease?.(id, Infinity))
+      this.#slots.advanceSentMs(slot, this.#world.clock.monotonicMs())
   }
 
   #forget(lease: LeaseId): void {

@@ -1,19 +1,29 @@
 import { bytesFromText } from '../base/bytes.ts'
 import { refusal } from '../contracts/errors.ts'
-import { resultJson, workingJson } from '../contracts/values.ts'
+import { resultJson, workingJson, type ValueDialect } from '../contracts/values.ts'
 import { dataText } from './message.ts'
 
 /** Leaves room for the record around it in a value of any engine. */
 const bytesMaxDefault = 512 * 1024
 
 /** A user's value as JSON; no bytes for `undefined`. Throws `invalid-argument` or `too-large`. */
-export function boundedJson(field: string, value: unknown, bytesMax = bytesMaxDefault): Uint8Array {
-  return bounded(field, dataText(value, field), bytesMax)
+export function boundedJson(
+  field: string,
+  value: unknown,
+  bytesMax = bytesMaxDefault,
+  dialect?: ValueDialect,
+): Uint8Array {
+  return bounded(field, dataText(value, field, dialect), bytesMax)
 }
 
 /** The same for what a handler has returned. */
-export function boundedResult(field: string, value: unknown, bytesMax = bytesMaxDefault): Uint8Array {
-  return bounded(field, resultJson(field, value), bytesMax)
+export function boundedResult(
+  field: string,
+  value: unknown,
+  bytesMax = bytesMaxDefault,
+  dialect?: ValueDialect,
+): Uint8Array {
+  return bounded(field, resultJson(field, value, dialect), bytesMax)
 }
 
 /** The same for work in progress. */

@@ -3,7 +3,7 @@ import type { Duration } from '../base/duration.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 import { formatTraceparent } from '../contracts/trace-context.ts'
 import { currentTrace } from '../contracts/tracing.ts'
-import { valueJson } from '../contracts/values.ts'
+import { valueJson, type ValueDialect } from '../contracts/values.ts'
 import { wholeNumber } from '../contracts/whole-number.ts'
 import { shortText } from '../block/names.ts'
 import { currentScope } from '../block/call-scope.ts'
@@ -109,6 +109,6 @@ export function checkedHeaders(field: string, headers: Headers): Headers {
 }
 
 /** What is sent, as JSON; empty for `undefined`. Throws `invalid-argument`. */
-export function dataText(data: unknown, field = 'data'): string {
-  return valueJson(field, data)
+export function dataText(data: unknown, field = 'data', dialect?: ValueDialect): string {
+  return valueJson(field, data, dialect)
 }

@@ -62,3 +62,9 @@ export function decideRetry(
     wish.delayMs ?? (jitter ? backoffMs(jitter, backoff, doublings) : doubledMs(backoff, doublings))
   return { attempts, isCounted, delayMs }
 }
+
+/** The log level of a failure, for code that logs before {@link decideRetry} runs. */
+export function failureLevel(attempts: number, earlier: number, wish: RetryWish = {}): 'warn' | 'final' {
+  const { delayMs } = decideRetry({ attempts, backoff: { minMs: 0, maxMs: 0 } }, earlier, wish)
+  return delayMs === undefined ? 'final' : 'warn'
+}

@@ -1,5 +1,6 @@
 import { isAbsolute, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { applicationLogger, type ApplicationLogger } from '../../world/application-logger.ts'
 import { FakeableTime } from '../../world/fakeable-time.ts'
 import { withCompatibility } from '../../core/contracts/compatibility.ts'
 import type { Duration } from '../../core/base/duration.ts'
@@ -32,6 +33,11 @@ export interface EngineOptions extends ClientSecurity {
    * with `althing://` do not also set `secret` or `tls`. Default: this machine.
    */
   readonly world?: World
+  /**
+   * Your pino, winston or other logger. Work that has failed for good is logged as `error`, with its `Error` in
+   * the field `err`. Default: warnings and errors go to stderr as JSON lines.
+   */
+  readonly logger?: ApplicationLogger
   /**
    * Set `'0.1'` or `'0.2'` to run a program written for that release unchanged. docs/operations/upgrades.md
    * lists the differences. Default: `ALTHING_COMPATIBILITY`, or else `'0.3'`.
@@ -166,7 +172,7 @@ function outside(
   return {
     schemes,
     async open(url, options, adapters) {
-      const world = withCompatibility(options.world ?? quietWorld('.'), options)
+      const world = withCompatibility(options.world ?? quietWorld('.', { logger: options.logger }), options)
       return {
         world,
         store: await openStore(world, { url, timeoutMs: timeoutMsOf(options) }, options, adapters),
@@ -205,9 +211,9 @@ function warnOfUnusedLogin({ logger }: World, options: ClientSecurity, form: str
 /** Where `memory:` or `file:` keeps its data. */
 export function localPlaceOf(
   url: string,
-  { world = simulatedPlace()?.world }: EngineOptions,
+  { world = simulatedPlace()?.world, logger }: EngineOptions,
 ): Pick<LocalStoreOptions, 'world' | 'directory'> {
-  if (url === 'memory:') return { world: world ?? memoryWorld() }
+  if (url === 'memory:') return { world: world ?? withFakeableTime(quietWorld('.', { logger })) }
   if (!url.startsWith('file:')) throw invalidUrl(url)
   const folder = folderOf(url)
   if (/\?\w+=/.test(url))
@@ -216,16 +222,16 @@ export function localPlaceOf(
       'file:?',
       'a file: URL takes no options after ?; pass them to open() instead',
     )
-  if (world === undefined) return { world: quietWorld(folder), directory: 'store' }
+  if (world === undefined) return { world: quietWorld(folder, { logger }), directory: 'store' }
   // A simulated disk has no place outside its data folder.
   const isOutside = world.isSimulated === true && /^(?!\.\/)|\.\./.test(folder)
   return { world, directory: join(isOutside ? `_${encodeURIComponent(folder)}` : folder, 'store') }
 }
 
 /** Its timers do not keep the process alive: a lease or a watch is of no use without the process. */
-function memoryWorld(): World {
+function withFakeableTime(world: World): World {
   const time = new FakeableTime()
-  return { ...quietWorld('.'), clock: time, timers: time }
+  return { ...world, clock: time, timers: time }
 }
 
 async function openLocal(url: string, options: EngineOptions, adapters: EngineAdapters): Promise<Engine> {
@@ -286,7 +292,7 @@ function invalidUrl(url: unknown): AlthingError {
 
 function worldOf(options: EngineOptions): World {
   const { world, secret, tls } = options
-  if (world === undefined) return quietWorld('.', { tls: tlsOf(options) })
+  if (world === undefined) return quietWorld('.', { tls: tlsOf(options), logger: options.logger })
   if (secret === undefined && tls === undefined) return world
   throw invalidArgument(
     'world',
@@ -298,9 +304,13 @@ function worldOf(options: EngineOptions): World {
 /** An application's own world: only what is wrong is worth a line in its log. */
 export function quietWorld(
   dataFolder: string,
-  options: Pick<NodeWorldOptions, 'keepAlive' | 'tls'> = {},
+  { logger, ...options }: Pick<NodeWorldOptions, 'keepAlive' | 'tls'> & Pick<EngineOptions, 'logger'> = {},
 ): World {
-  return createNodeWorld({ ...options, dataFolder, logger: new NodeLogger('warn') })
+  return createNodeWorld({
+    ...options,
+    dataFolder,
+    logger: logger === undefined ? new NodeLogger('warn') : applicationLogger(logger),
+  })
 }
 
 export function folderOf(url: string): string {

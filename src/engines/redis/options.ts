@@ -67,13 +67,15 @@ const schemes: Readonly<Record<string, { readonly tls: boolean }>> = {
   'valkeys:': { tls: true },
 }
 
-/** Throws `invalid-argument`. */
-export function checkOptions(options: RedisStoreOptions): CheckedOptions {
+/** `more` adds ioredis options to those of the URL. Throws `invalid-argument`. */
+export function checkOptions(options: RedisStoreOptions & { readonly more?: RedisOptions }): CheckedOptions {
   const given = [options.url, options.config, options.client].filter((each) => each !== undefined)
   if (given.length !== 1)
     throw invalidArgument('options', Object.keys(options), "one of 'url', 'config' and 'client'")
   const url = options.url === undefined ? undefined : partsOf(options.url)
   const { client } = options
+  const tls = url?.config.tls && { tls: { ...url.config.tls, ...(options.more?.['tls'] as object) } }
+  if (url !== undefined) Object.assign(url.config, options.more, tls)
   const config = url?.config ?? options.config ?? {}
   const isWatched = client?.isCluster === true || sentinelsOf(client?.options ?? config)
   const { keepBytes = options.keepRevisions === 0 && options.keepMs === 0 ? 0 : undefined } = options

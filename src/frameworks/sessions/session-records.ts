@@ -171,7 +171,7 @@ export class SessionRecords {
 
   #bytesOf(record: SessionRecord): Uint8Array {
     const { bytesMax } = this.#rules
-    const bytes = bytesFromText(resultJson('session', record))
+    const bytes = bytesFromText(resultJson('session', record, 'quiet'))
     if (bytes.length <= bytesMax) return bytes
     const message = `the session has ${bytes.length} bytes, but the limit is ${bytesMax}: keep large data elsewhere, and their key in the session`
     throw refusal('too-large', message, { bytes: bytes.length, bytesMax })

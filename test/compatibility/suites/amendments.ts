@@ -37,6 +37,7 @@ const wording: readonly Amendment[] = [
     'refused the writes of atEnd: the attempt has failed',
     'rejected the writes passed to atEnd(), so this attempt of the job counts as failed',
   ],
+  ['support/child.ts', 'AlthingWarning/', '(?<!(DATE_AS_TEXT|NO_EFFECT)\\] )AlthingWarning/'],
   ['simulate.test.ts', 'took another course', 'behaved differently'],
   ['command-line.test.ts', 'of it .* history', 'including .* of history'],
   ['explain-quorum.test.ts', 'go on with 1 copy down', 'continue with 1 replica down'],

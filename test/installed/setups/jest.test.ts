@@ -79,9 +79,9 @@ const { clockCases, clockStart, runClockCase } = require('./clock-cases.js')
 describe.each(['before', 'after'])('opened %s the fake timers', (when) => {
   test.each(Object.entries(clockCases))('%s', async (_, each) => {
     jest.useRealTimers()
-    const early = when === 'before' && (await open('memory:'))
+    const early = when === 'before' && (await open('memory:', { logger: { log() {} } }))
     jest.useFakeTimers({ now: clockStart })
-    const althing = early || (await open('memory:'))
+    const althing = early || (await open('memory:', { logger: { log() {} } }))
     expect(await runClockCase(althing, jest, each)).toEqual({ before: false, after: true })
     await althing.close()
   }, 30_000)

@@ -69,7 +69,11 @@ export class Child {
         this.#isOver = true
         resolve({ code, signal })
         // Listeners that pile up, or an unknown option: nobody catches it, so it fails the run.
-        if (/MaxListenersExceededWarning|(?<!\[ALTHING_COMPATIBILITY\] )AlthingWarning/.test(this.#errors))
+        if (
+          /MaxListenersExceededWarning|(?<!\[ALTHING_(COMPATIBILITY|DATE_AS_TEXT|NO_EFFECT)\] )AlthingWarning/.test(
+            this.#errors,
+          )
+        )
           throw new Error(this.#errors)
       })
     })

@@ -213,7 +213,7 @@ export class Attempts {
     const write = new Write(actor)
     const confirmations = cancels?.map((cancel) => answerOf(cancel, false, true)) ?? []
     for (const each of isKept ? [answer, ...confirmations] : confirmations)
-      recordOutcome(write, writer.room, each)
+      recordOutcome(write, writer.room, each, this.#silo.kind.dialect)
     if (mustLast || cancels?.some(({ isRemote }) => isRemote) === true) writer.add(write)
     for (const each of confirmations) writer.answer(actor, each)
   }

@@ -154,7 +154,7 @@ function readSingly(store: PartitionStore, keys: readonly string[]): Promise<(Ke
 
 function valueOf({ key, value }: KeyValue): unknown {
   try {
-    return frozenJson(key, parseExactJson(textFromBytes(value)))
+    return frozenJson(key, parseExactJson(textFromBytes(value)), 'dated')
   } catch {
     throw refusal(
       'corrupt',

@@ -89,7 +89,7 @@ export class Packer {
     }
     if (!hasObjects) return undefined
     try {
-      const json = exactJson(changed)
+      const json = exactJson(changed, 'dated')
       // Counting the bytes also joins the pieces in which V8 has built the text.
       return Buffer.byteLength(json) > packedBytesMax ? undefined : json
     } catch {

@@ -1,3 +1,4 @@
+import type { ValueDialect } from '../../../core/contracts/values.ts'
 import { captureContext } from '../../../core/base/async-context.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { isAlthingError, withOutcome } from '../../../core/contracts/errors.ts'
@@ -144,9 +145,16 @@ export class Call implements Request {
 
 /** For `copyValues`: its result or error passes through JSON, wherever the actor runs. */
 export class CopiedCall extends Call {
+  readonly #dialect: ValueDialect
+
+  constructor(dialect: ValueDialect, ...call: ConstructorParameters<typeof Call>) {
+    super(...call)
+    this.#dialect = dialect
+  }
+
   override succeed(result: unknown): void {
     try {
-      super.succeed(copyOf('the result', result))
+      super.succeed(copyOf('the result', result, this.#dialect))
     } catch (error) {
       this.fail(error)
     }

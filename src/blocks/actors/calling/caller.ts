@@ -99,7 +99,15 @@ export class Caller {
       this.#check(id, options)
       if (!isBuiltIn) kind.assertMethod(method)
       call = kind.copiesValues
-        ? new CopiedCall(this, number, id, method, copyOf('input', input), key)
+        ? new CopiedCall(
+            this.#parts.kind.dialect,
+            this,
+            number,
+            id,
+            method,
+            copyOf('input', input, this.#parts.kind.dialect),
+            key,
+          )
         : new Call(this, number, id, method, input, key)
     } catch (error) {
       return Promise.reject(error)

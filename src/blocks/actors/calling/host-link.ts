@@ -1,3 +1,4 @@
+import { dialectOf } from '../../../core/contracts/values.ts'
 import { detached } from '../../../core/base/async-context.ts'
 import { bytesFromText } from '../../../core/base/bytes.ts'
 import { errorText } from '../../../core/base/error-text.ts'
@@ -65,7 +66,7 @@ export class HostLink {
     try {
       if (call.keepsKey) assertKeepsKeys(this.#host)
       checkLoss(this.#world, 'input', call.input)
-      json = requestJson(call, partition, token, leftMs)
+      json = requestJson(this.#world, call, partition, token, leftMs)
     } catch (error) {
       return call.refuse(error)
     }
@@ -169,8 +170,8 @@ export class HostLink {
 }
 
 /** A `WireRequest`. */
-function requestJson(call: Call, partition: number, token: number, leftMs: number): string {
-  const input = messageJson('input', call.input)
+function requestJson(world: World, call: Call, partition: number, token: number, leftMs: number): string {
+  const input = messageJson('input', call.input, dialectOf(world))
   const trace = call.operation?.context
   const flags = (call.isRepeat ? requestFlags.isRepeat : 0) | (call.keepsKey ? requestFlags.keepsKey : 0)
   const key = call.key === undefined ? 0 : JSON.stringify(call.key)

@@ -33,7 +33,7 @@ export class Teller {
     const { world, kind } = this.#parts
     kind.assertMethod(method)
     const record = { id, method, input, from: this.#name, traceparent: currentTraceparent() }
-    const value = bytesFromText(messageJson('input', record))
+    const value = bytesFromText(messageJson('input', record, kind.dialect))
     this.#lastMs = Math.max(this.#lastMs, Math.floor(world.clock.wallMs()))
     const order = `${sortable(this.#lastMs)}.${sortable(++this.#count)}.${this.#name}`
     this.#partitions ??= await settlePartitions(this.#parts, call)

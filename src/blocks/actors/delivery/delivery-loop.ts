@@ -247,7 +247,8 @@ export class DeliveryLoop {
       this.#ring(queue, Math.min(queue.releaseHolds(nowMs) - nowMs, this.#horizonMs))
     }
     const { next, limit } = queue.pass
-    const last = this.#horizonMs < Infinity ? key + sortable(Math.ceil(world.clock.wallMs() + horizonMs)) : end
+    const last =
+      this.#horizonMs < Infinity ? key + sortable(Math.ceil(world.clock.wallMs() + horizonMs)) : end
     return { op: 'range', key: next, end: last > next ? last : `${next}\0`, limit, skipCount: true }
   }
 
@@ -314,7 +315,8 @@ export class DeliveryLoop {
     const what = this.#tray === 'outbox' ? "an actor's effect" : 'a message to an actor'
     const message = `could not deliver ${what}; ${delayMs === undefined ? 'moving it to the dead letters' : 'retrying'}`
     const target = { [this.#tray === 'outbox' ? 'target' : 'method']: shownMethod(letter.target) }
-    if (isCounted) this.#silo.warn(message, error, { id: letter.actor, ...target, attempts })
+    if (isCounted)
+      this.#silo.warn(message, error, { id: letter.actor, ...target, attempts }, delayMs === undefined)
     if (delayMs !== undefined) return this.#postpone(queue, letter, delayMs)
     queue.hold(letter, Infinity)
     detached(() => void this.#bury(queue, letter, attempts, error))

@@ -16,7 +16,7 @@ export async function discardTell(turn: Turn, letter: Letter, error: unknown): P
   const { kv, target: method } = letter
   const isKept = !silo.kind.hasPlainTells && (await reserve(silo, actor.partition, kv.value.length))
   const fields = { id: actor.id, method, isDeadLetter: isKept, hint: 'set retry.onThrow to retry such tells' }
-  silo.warn('an actor method called by tell() threw; it will not be retried', error, fields)
+  silo.warn('an actor method called by tell() threw; it will not be retried', error, fields, true)
   if (!isKept) return
   const failure = { ...letter, tray: 'mail', attempts: 1, error } as const
   for (const entry of deadLetterEntries(silo, actor.partition.index, orderOf(kv.key), kv.value, failure))

@@ -1,3 +1,4 @@
+import type { ValueDialect } from '../../../core/contracts/values.ts'
 import type { AsyncContext } from '../../../core/base/async-context.ts'
 import { byteStringFromBytes } from '../../../core/base/bytes.ts'
 import { parseTraceparent } from '../../../core/contracts/trace-context.ts'
@@ -20,6 +21,7 @@ import {
 import type { Silo } from './silo.ts'
 
 interface Guest {
+  readonly dialect: ValueDialect
   readonly connection: Connection
   readonly readHello: ReadHello
   readonly kind: string
@@ -51,7 +53,13 @@ export class HostPort {
   accept(connection: Connection): void {
     const { world, kind } = this.#silo
     const readHello = receive(world, connection, this.#record)
-    const guest: Guest = { connection, readHello, kind: kind.name, heardMs: world.clock.monotonicMs() }
+    const guest: Guest = {
+      dialect: kind.dialect,
+      connection,
+      readHello,
+      kind: kind.name,
+      heardMs: world.clock.monotonicMs(),
+    }
     this.#guests.add(guest)
     connection.handle({
       frame: (frame) => this.#onFrame(guest, frame),
@@ -196,7 +204,7 @@ class RemoteRequest implements Request {
 
   succeed(result: unknown, json: string | undefined): void {
     try {
-      this.#reply(answers.succeeded, json ?? messageJson('the result', result))
+      this.#reply(answers.succeeded, json ?? messageJson('the result', result, this.#guest.dialect))
     } catch (error) {
       this.fail(error)
     }

@@ -142,8 +142,11 @@ export class Silo {
     return loopFailed(this.world, this.signal, message, error, { actors: this.kind.name, ...fields })
   }
 
-  /** Logs an error of the user's code. */
-  warn(message: string, error: unknown, fields: object): void {
-    logUserError(this.world, 'warn', message, error, { actors: this.kind.name, ...fields })
+  /** Logs an error of the user's code. `isFinal`: the work is not retried, and no caller hears of it. */
+  warn(message: string, error: unknown, fields: object, isFinal = false): void {
+    logUserError(this.world, isFinal ? 'final' : 'warn', message, error, {
+      actors: this.kind.name,
+      ...fields,
+    })
   }
 }

@@ -43,7 +43,12 @@ function publishFigures(silo: Silo): void {
 }
 
 /** Aligned work shares its wake-ups, but after a stall its next pause can be short. */
-async function every(silo: Silo, ms: number, work: (periods: number) => unknown, isAligned = ms % 1_000 === 0) {
+async function every(
+  silo: Silo,
+  ms: number,
+  work: (periods: number) => unknown,
+  isAligned = ms % 1_000 === 0,
+) {
   const { clock } = silo.world
   const period = (): number => Math.floor(clock.monotonicMs() / ms)
   for (;;) {

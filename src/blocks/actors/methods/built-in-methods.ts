@@ -50,7 +50,7 @@ async function fireTimer(turn: Turn, firing: Firing): Promise<void> {
   timers.replace(timer.name, nextRepeat(timer, nowMs))
   const method = draft.silo.kind.methods.get(timer.method)
   if (method === undefined) throw missingMethod(timer.method)
-  await method(turn, copyOf('input', timer.input))
+  await method(turn, copyOf('input', timer.input, 'dated'))
 }
 
 /** Postpones the timer, so that it holds up none of the actor's others. */
@@ -67,7 +67,7 @@ export async function timerFailed(turn: Turn, timer: ActorTimer, error: unknown)
   if (isCancellation(error)) return
   const { attempts, delayMs, isCounted } = silo.kind.retry.after(timer.attempts ?? 0, error)
   const message = `an actor's timer failed; ${delayMs === undefined ? 'moving it to the dead letters' : 'retrying'}`
-  if (isCounted) silo.warn(message, error, { id: actor.id, timer: name, attempts })
+  if (isCounted) silo.warn(message, error, { id: actor.id, timer: name, attempts }, delayMs === undefined)
   if (delayMs !== undefined) {
     const atMs = Math.ceil(nowMs + delayMs)
     const postponedMs = (timer.postponedMs ?? 0) + atMs - timer.atMs
@@ -78,7 +78,10 @@ export async function timerFailed(turn: Turn, timer: ActorTimer, error: unknown)
     timer.everyMs === undefined
       ? silo.nextOrder(actor)
       : createHash('sha256').update(`${actor.id}\t${name}`).digest('hex').slice(0, 32)
-  const record = jsonBytes({ id: actor.id, method, input, from: order, isTimer: true } satisfies MailRecord)
+  const record = jsonBytes(
+    { id: actor.id, method, input, from: order, isTimer: true } satisfies MailRecord,
+    'dated',
+  )
   const failure = {
     actor: actor.id,
     type: 'timer',

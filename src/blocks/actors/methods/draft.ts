@@ -60,7 +60,7 @@ export class Draft {
       throw refusal('invalid-argument', `${what} is undefined; use a JSON value, such as null`, {
         field: what,
       })
-    return checkedValue(what, unchangedJson(what, value), this.silo)
+    return checkedValue(what, unchangedJson(what, value, this.silo.kind.dialect), this.silo)
   }
 
   /** Also makes sure that listings find the actor. */
@@ -77,7 +77,7 @@ export class Draft {
   }
 
   putRecord(write: Write, key: string, record: unknown): void {
-    const value = record === undefined ? undefined : jsonBytes(record)
+    const value = record === undefined ? undefined : jsonBytes(record, 'dated')
     write.put(key, value)
     this.#written.set(key, (value?.length ?? 0) > cached.maxBytes ? undefined : record)
   }

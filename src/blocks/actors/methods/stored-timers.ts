@@ -52,7 +52,7 @@ export class StoredTimers implements ActorTimers, Pending {
     const atMs = Math.ceil(Number(at ?? world.clock.wallMs() + durationArgument('after', delay ?? 0)))
     if (!(atMs >= 0 && atMs <= maxDateMs))
       throw invalidArgument('at', at ?? atMs, 'a valid Date, or milliseconds since 1970')
-    this.replace(name, { name, method, input: copyOf('input', input), atMs, everyMs })
+    this.replace(name, { name, method, input: copyOf('input', input, kind.dialect), atMs, everyMs })
   }
 
   cancel(name: string): void {
@@ -62,7 +62,7 @@ export class StoredTimers implements ActorTimers, Pending {
   async list(): Promise<ActorTimer[]> {
     // A copy, because the record may be cached.
     return this.#merged(await this.#draft.record(this.recordKey)).map(
-      (timer) => copyOf('input', timer) as ActorTimer,
+      (timer) => copyOf('input', timer, 'dated') as ActorTimer,
     )
   }
 
@@ -93,7 +93,7 @@ export class StoredTimers implements ActorTimers, Pending {
         `the actor '${actor.id}' would have ${timers.length} timers, but at most ${maxTimers} are allowed`,
       )
     const record = timers[0] && { due: `${sortable(timers[0].atMs)}.${silo.nextOrder(actor)}`, timers }
-    checkedValue(`the list of timers of the actor '${actor.id}'`, exactJson(record), silo)
+    checkedValue(`the list of timers of the actor '${actor.id}'`, exactJson(record, 'dated'), silo)
     if (stored !== undefined) write.put(dueKey(stored as TimersRecord), undefined)
     if (record !== undefined) write.put(dueKey(record), jsonBytes({ id: actor.id }))
     this.#draft.putRecord(write, this.recordKey, record)

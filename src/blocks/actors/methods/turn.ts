@@ -116,7 +116,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
   }
 
   set(part: string, value: unknown): void {
-    const { parts, defaults, watched, version } = this.#silo.kind
+    const { parts, defaults, watched, version, dialect } = this.#silo.kind
     const start = parts.get(part)
     if (start === undefined)
       throw invalidArgument('part', part, `one of the state's fields: ${[...parts.keys()].join(', ')}`)
@@ -124,7 +124,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
     const bytes =
       value === undefined
         ? undefined
-        : checkedValue(what, unchangedJson(part, frozenJson(part, value)), this.#silo)
+        : checkedValue(what, unchangedJson(part, frozenJson(part, value, dialect), dialect), this.#silo)
     const write = this.#change(what)
     write.put(start + byteStringFromText(this.id), bytes)
     if (watched.includes(part)) write.isWatched = true
@@ -147,7 +147,11 @@ export class Turn implements ActorContext<AnyState, unknown> {
     const silo = this.#silo
     checkedName('id', id)
     silo.kind.assertMethod(method)
-    const json = messageJson('input', checkLoss<MailRecord>(silo.world, 'input', { id, method, input }))
+    const json = messageJson(
+      'input',
+      checkLoss<MailRecord>(silo.world, 'input', { id, method, input }),
+      silo.kind.dialect,
+    )
     const full = `${json.slice(0, -1)},${JSON.stringify({ from: this.id, ...this.#trace() }).slice(1)}`
     // A tell that fits only without its sender and trace goes without.
     const value = checkedValue(
@@ -224,7 +228,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
       traceparent: this.#trace()?.traceparent,
     }
     const what = `the message to '${target}'`
-    const value = checkedValue(what, messageJson('input', record), silo)
+    const value = checkedValue(what, messageJson('input', record, silo.kind.dialect), silo)
     this.#open(what).put(
       silo.kind.keys.of('outbox', this.#actor.partition.index, silo.nextOrder(this.#actor)),
       value,

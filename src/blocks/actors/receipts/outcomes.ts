@@ -1,5 +1,6 @@
 // The outcome of a call that committed nothing: an error, a cancellation or a result. It is kept among the receipts, under
 // the call's serial number. So the caller's own resend finds it, and the user's retry does not, even with the same key.
+import type { ValueDialect } from '../../../core/contracts/values.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import type { Request } from '../actor-parts.ts'
@@ -15,10 +16,15 @@ export function outcomeName(request: Request): string {
 }
 
 /** Remembers an outcome on this host. Adding it to `write` makes it known to the next owner too. */
-export function recordOutcome(write: Write, room: Size, { request, isThrown, value }: Answer): void {
+export function recordOutcome(
+  write: Write,
+  room: Size,
+  { request, isThrown, value }: Answer,
+  dialect: ValueDialect,
+): void {
   let text: string
   try {
-    text = isThrown ? thrownMark + errorJson(value) : messageJson('the result', value)
+    text = isThrown ? thrownMark + errorJson(value) : messageJson('the result', value, dialect)
   } catch (error) {
     text = thrownMark + errorJson(error)
   }

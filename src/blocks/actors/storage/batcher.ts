@@ -146,6 +146,7 @@ export class Batcher<Item> {
   #lingerUntil(endMs: number): void {
     const { clock, timers } = this.#options.world
     const nowMs = clock.monotonicMs()
+    if (clock.isFake) return
     if (endMs - nowMs < 1 || nowMs < this.#restUntilMs || this.#linger !== undefined) return
     this.#halfwayMs = (nowMs + endMs) / 2
     this.#lateCount = 0

@@ -65,7 +65,8 @@ export class Writer {
       if (this.#seenHeads.has(head)) overdue.add(head.actor.partition)
       this.#seenHeads.add(head)
     }
-    for (const partition of this.#silo.partitions.all) if (!overdue.has(partition)) partition.receipts.age(steps)
+    for (const partition of this.#silo.partitions.all)
+      if (!overdue.has(partition)) partition.receipts.age(steps)
   }
 
   /** Every lane has full batches waiting, so running more methods would store nothing sooner. */
@@ -80,7 +81,8 @@ export class Writer {
   /** Takes the changes of a call, with what keeps the call from running twice. Throws before it changes anything. */
   keep(write: Write, request: Request, value: unknown): Answer {
     const { receipts } = write.actor.partition
-    const json = request.mailKey === undefined ? messageJson('the result', value) : ''
+    const json =
+      request.mailKey === undefined ? messageJson('the result', value, this.#silo.kind.dialect) : ''
     const receipt = request.mailKey === undefined ? receiptName(request) : undefined
     if (receipt === undefined) write.put(request.mailKey as string, undefined)
     else write.addReceipt(receipt, json)

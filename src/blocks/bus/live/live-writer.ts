@@ -128,7 +128,7 @@ export class LiveWriter {
   #write(chunk: unknown): void {
     this.#aborted.signal.throwIfAborted()
     if (this.#hasReturned) throw finished()
-    const text = valueJson('chunk', chunk)
+    const text = valueJson('chunk', chunk, 'quiet')
     if (text === '') throw invalidArgument('chunk', chunk, 'a JSON value')
     const bytes = Buffer.byteLength(text)
     if (bytes > maxChunkBytes) throw tooLarge('chunk', bytes, maxChunkBytes)

@@ -130,13 +130,18 @@ class SchedulerTerm {
 
   #untilRetryMs(): number {
     const { monotonicMs } = this.#now()
-    const waitsMs = [...this.#pool.tasks.values()].map(({ sinceMs, retry }) => sinceMs + (retry?.pauseMs ?? 0) - monotonicMs)
+    const waitsMs = [...this.#pool.tasks.values()].map(
+      ({ sinceMs, retry }) => sinceMs + (retry?.pauseMs ?? 0) - monotonicMs,
+    )
     return Math.min(...waitsMs.filter((ms) => ms > 0))
   }
 
   #upkeep(): readonly QueueWrite[] {
     const now = this.#now()
-    const writes = runUpkeep(this.#pool, now)
+    const message = 'a compute task lost its worker and has no attempts left'
+    const onLost: Now['onLost'] = ({ name, id }, failure) =>
+      logUserError(this.#parts.world, 'final', message, failure, { task: name, id })
+    const writes = runUpkeep(this.#pool, { ...now, onLost })
     if (!this.#areChoresDue) return writes
     this.#areChoresDue = false
     return [...writes, ...jobUpkeep(this.#pool, now), ...this.#services.upkeep(now, this.#queueLengths)]

@@ -9,6 +9,8 @@ import { isActive, type Pool, type Run, type Task } from './pool.ts'
 export interface Now {
   readonly wallMs: number
   readonly monotonicMs: number
+  /** Hears of a task that failed for good, and has no worker left to log that. */
+  onLost?(task: Task, failure: TaskFailure): void
 }
 
 /** After a run of this length, a failure is no part of a crash loop. */
@@ -89,6 +91,7 @@ function retryOrEnd(pool: Pool, task: Task, run: Run, failure: TaskFailure, now:
     }
     return [{ ...removing(task), then: [putJson(keys.tasks + id, { ...record, retry })] }]
   }
+  if (failure === workerLost) now.onLost?.(task, failure)
   const withGang = {
     failure: { reason: 'gang', message: `a member of its gang failed: ${failure.message}` },
   } as const

@@ -1,3 +1,4 @@
+import { failureLevel } from '../../../core/retries/retry-policy.ts'
 import { formatDurationMs } from '../../../core/base/duration.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import { AlthingError, isAlthingError } from '../../../core/contracts/errors.ts'
@@ -93,10 +94,11 @@ export class Attempt {
       const waitedMs = Math.max(0, this.#run.atMs - (task.retry ?? task).atMs)
       const traced = { id, header: task, destination: task.name, waitedMs }
       const outcome = await handleTraced(traced, () => this.#execute(call, isSame))
+      const { failures = 0, uncounted = 0 } = task.retry ?? {}
       if (outcome !== undefined && 'failure' in outcome)
         logUserError(
           world,
-          'warn',
+          failureLevel(this.#isService ? Infinity : task.attempts, failures - uncounted, outcome.wish),
           'a compute task failed; it is retried if it has attempts left',
           outcome.failure,
           { task: task.name, id },

@@ -2,7 +2,7 @@ import { version } from '../../../core/base/version.ts'
 import { drainWithin, type ShutdownBudget } from '../../../core/block/shutdown-budget.ts'
 import { untilTickMs, forUpkeep } from '../../../core/contracts/beat.ts'
 import { isPermanent } from '../../../core/contracts/background-failure.ts'
-import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import { assertKnownOptions, warnOfNoEffect } from '../../../core/contracts/known-options.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { createDeferred } from '../../../core/base/deferred.ts'
 import type { Duration } from '../../../core/base/duration.ts'
@@ -254,6 +254,7 @@ function factsOf(
   if (!Array.isArray(commands))
     throw invalidArgument('commands', commands, "a list of programs, such as ['ffmpeg']")
   if (score !== undefined && typeof score !== 'function') throw invalidArgument('score', score, 'a function')
+  if (options.schedules === false) warnOfNoEffect(options, ['score'], 'in a worker with schedules: false')
   if (functions.length + commands.length === 0)
     throw invalidArgument(
       'tasks',

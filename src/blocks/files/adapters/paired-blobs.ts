@@ -40,12 +40,12 @@ const form =
 /** The option `blobs` of `open`. The store's login is not shown to another server. */
 export async function openPairedBlobs(
   given: string | BlobPlace,
-  { world, timeout, awaitStore }: EngineOptions,
+  { world, timeout, awaitStore, logger }: EngineOptions,
 ): Promise<PairedBlobs> {
   const place = typeof given === 'object' && given !== null ? given : { url: given }
   assertKnownOptions(place, ['url', ...logins])
   const { url, ...security } = place
-  const paired = await blobsAt('blobs', url, { ...security, world, timeout, awaitStore })
+  const paired = await blobsAt('blobs', url, { ...security, world, timeout, awaitStore, logger })
   if (url === 'memory:') return paired
   // Servers and folders have aliases. Only another bucket or prefix is surely another place.
   const name = /^s3:[^?]*[^?/]/.exec(url)?.[0] ?? ''
@@ -102,7 +102,7 @@ function blobsOf(store: Store): PairedBlobs {
 }
 
 async function pairS3(url: string, options: EngineOptions): Promise<PairedBlobs> {
-  const { user, password, token, world = quietWorld('.') } = options
+  const { user, password, token, world = quietWorld('.', { logger: options.logger }) } = options
   for (const field of ['secret', 'tls'] as const)
     if (options[field] !== undefined)
       throw invalidArgument(field, 'given', 'omitted: S3 accepts only user, password and token')

@@ -61,7 +61,11 @@ export async function startGatewayServer(options: GatewayServerOptions): Promise
   } = options
   const traces = wish === true ? { service: 'gateway' } : wish
   const own = data === undefined ? undefined : quietWorld(expandHome(data), { tls: tlsOf({}) })
-  const althing = await open(url, { traces, world: own, awaitStore: own === undefined })
+  const althing = await open(url, {
+    traces,
+    world: own,
+    awaitStore: own === undefined || !url.startsWith('althing:'),
+  })
   const { world, discovery } = althing
   const ending = new AbortController()
   let gateway: Gateway | undefined

@@ -28,6 +28,8 @@ export interface MemberParts {
   readonly link: QueueLink
   readonly program: string
   readonly lendsJobs?: boolean
+  /** The queue's settings, unless they are the defaults. Producers compare theirs. */
+  readonly ownSettings?: object | undefined
   /** Ends the delivery of a job whose worker is gone. */
   readonly recover: Decide
 }
@@ -80,10 +82,14 @@ export class Membership {
 
   /** Comes before the first claim: so a worker that has jobs and no key is gone for good. */
   async join(): Promise<void> {
-    const { link, program, lendsJobs } = this.#parts
+    const { link, program, lendsJobs, ownSettings: settings } = this.#parts
     const call = { signal: this.signal }
     await this.#barOldDispatcher([
-      putJson(link.keys.of('members', this.name), { althing: version, program, lendsJobs }, this.lease.id),
+      putJson(
+        link.keys.of('members', this.name),
+        { althing: version, program, lendsJobs, settings },
+        this.lease.id,
+      ),
     ])
     // Until now, the queue could return to the old layout.
     link.upgrades.forget(link.queue)
@@ -169,7 +175,7 @@ export class Membership {
   }
 
   async #report({ totals }: QueueStatus): Promise<void> {
-    const { link, program, lendsJobs } = this.#parts
+    const { link, program, lendsJobs, ownSettings: settings } = this.#parts
     const nowMs = link.world.clock.monotonicMs()
     const perSecond = this.#meter.look(nowMs, totals)
     if (this.#members[0] !== this.name) return
@@ -178,7 +184,7 @@ export class Membership {
     const key = link.keys.of('members', this.name)
     await link.store.txn({
       compare: [isPresent(key)],
-      then: [putJson(key, { althing: version, program, lendsJobs, perSecond }, this.lease.id)],
+      then: [putJson(key, { althing: version, program, lendsJobs, settings, perSecond }, this.lease.id)],
     })
     this.#meter.reported = perSecond
     this.#reportAtMs = nowMs + Math.min(idleTicks * tickMs, (this.count - 1) * reportMsPerMember)

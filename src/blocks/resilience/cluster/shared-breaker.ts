@@ -302,7 +302,9 @@ export class SharedBreaker implements BreakerListener {
           await store.txn({ then: [operation] }, { signal: ended })
           written = told
         }
-        await withAnySignal([ended, this.#bell.signal], (either) => pause(forUpkeep(world), lookEveryMs, either))
+        await withAnySignal([ended, this.#bell.signal], (either) =>
+          pause(forUpkeep(world), lookEveryMs, either),
+        )
       }
     }).finally(() => {
       this.#lease = undefined

@@ -68,7 +68,7 @@ export class LostEvents {
     const deadLetter = isSkipped ? undefined : this.deadLetter
     if (this.#mayLog('bad')) {
       const text = `a stream job ${deadLetter === undefined ? 'skips a bad event' : 'sends a bad event to its dead-letter topic'}`
-      logUserError(world, 'warn', text, error, this.#subject(event))
+      logUserError(world, deadLetter === undefined ? 'warn' : 'final', text, error, this.#subject(event))
     }
     if (deadLetter === undefined) return void this.dropped++
     const where = { job: view().keys.name, stage: id.stage.name }

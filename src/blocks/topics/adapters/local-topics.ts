@@ -60,12 +60,18 @@ export class LocalTopics {
       const outcome = options.kind === 'read' ? undefined : 'unknown'
       const timeoutMs = (options.timeoutMs ?? defaultTimeoutMs) + (options.waitMs ?? 0)
       let end = (): void => {}
-      return withDeadline<T>(options.waitMs ? forUpkeep(world) : world, options, { timeoutMs, outcome: () => outcome }, (settle) => {
-        end = () => settle.reject(new AlthingError('closed', 'the topic client has been closed', { outcome }))
-        calls.add(end)
-        if (this.#isClosed) settle.reject(closed())
-        else start(settle)
-      }).finally(() => calls.delete(end))
+      return withDeadline<T>(
+        options.waitMs ? forUpkeep(world) : world,
+        options,
+        { timeoutMs, outcome: () => outcome },
+        (settle) => {
+          end = () =>
+            settle.reject(new AlthingError('closed', 'the topic client has been closed', { outcome }))
+          calls.add(end)
+          if (this.#isClosed) settle.reject(closed())
+          else start(settle)
+        },
+      ).finally(() => calls.delete(end))
     }
     const change = (options: CallOptions | undefined, work: () => Promise<void>): Promise<void> =>
       call<void>({ ...options, kind: 'change' }, ({ resolve, reject }) => {

@@ -40,12 +40,12 @@ const form =
 /** Connects, so that a wrong address or login shows at once. Rejects as `open` does. */
 export async function openPairedLog(
   given: string | LogPlace,
-  { world, timeout, awaitStore }: EngineOptions,
+  { world, timeout, awaitStore, logger }: EngineOptions,
 ): Promise<PairedLog> {
   const place = typeof given === 'object' && given !== null ? given : { url: given }
   assertKnownOptions(place, ['url', ...logins])
   const { url, ...security } = place
-  const options = { ...security, world, timeout, awaitStore }
+  const options = { ...security, world, timeout, awaitStore, logger }
   if (typeof url !== 'string') throw invalidArgument('log', url, form)
   const paired = await logAt(url, options)
   const name = url
@@ -75,7 +75,11 @@ async function storeAt(url: string, options: EngineOptions): Promise<Store> {
   if (url.startsWith('nats:')) {
     const settings = { url, timeoutMs: timeoutMsOf(options), connect: natsSecurityOf(url, options, {}) }
     const { connectNats } = await import('../../../engines/nats/open-nats-store.ts')
-    return await connectNats(options.world ?? quietWorld('.'), settings, topicAdapters)
+    return await connectNats(
+      options.world ?? quietWorld('.', { logger: options.logger }),
+      settings,
+      topicAdapters,
+    )
   }
   if (!url.startsWith('althing:')) refuseFields(options, logins, 'Redis takes its login in the URL')
   return (await engineKindOf(url).open(url, options, { ...topicAdapters, ...shardAdapters })).store
@@ -87,7 +91,7 @@ function refuseFields(options: ClientSecurity, fields: readonly (keyof ClientSec
 }
 
 async function pairKafka(url: string, options: EngineOptions): Promise<PairedLog> {
-  const { user, password, tls, world = quietWorld('.') } = options
+  const { user, password, tls, world = quietWorld('.', { logger: options.logger }) } = options
   refuseFields(options, ['token', 'secret'], 'Kafka takes user, password and tls')
   if ((user === undefined) !== (password === undefined))
     throw invalidArgument(

@@ -58,7 +58,7 @@ export class Outbox<Connection> {
       data,
       traceparent: currentTraceparent(),
     }
-    const text = inputText('data', checkLoss(table.world, 'data', message))
+    const text = inputText({}, 'data', checkLoss(table.world, 'data', message))
     const shadow = keeps(table.world, 'outbox-schema') ? await table.shadowIn(connection) : undefined
     await (shadow ?? table).query(
       connection,

@@ -130,7 +130,7 @@ export class QueueData {
    * limit.
    */
   json(what: 'data' | 'result', value: unknown): string {
-    const text = resultJson(what, value)
+    const text = resultJson(what, value, 'quiet')
     assertFits(what, Buffer.byteLength(text), limitsOf(this.link.store.capabilities))
     return text
   }

@@ -63,7 +63,7 @@ export class MessageType<Data = unknown> {
    * @throws `invalid-argument` if it does not match the schema.
    */
   async encode(data: Data): Promise<Required<TypedData>> {
-    const text = dataText(checkLoss(this.#setting, 'data', data))
+    const text = dataText(checkLoss(this.#setting, 'data', data), 'data', this.schema && 'quiet')
     const sent: unknown = text === '' ? undefined : parseExactJson(text)
     const { schema } = this
     const checked = await checkedData(schema, sent)

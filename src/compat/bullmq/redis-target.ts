@@ -1,0 +1,76 @@
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { warnOfNoEffect } from '../../core/contracts/known-options.ts'
+import type { RedisClient, RedisOptions } from '../../engines/redis/library.ts'
+import type { Any } from './any.ts'
+import { lacking } from './lacking.ts'
+
+/** A URL for `open()` with the ioredis options that it cannot hold, or the client of a Cluster. */
+export type Target = { readonly url: string; readonly more?: RedisOptions } | { readonly client: RedisClient }
+
+/** These say how to reach the server. Althing retries, pipelines and times out by its own rules. */
+const passedOn = [
+  ...['family', 'path', 'keepAlive', 'noDelay', 'connectionName', 'natMap', 'Connector', 'disableClientInfo'],
+  ...['sentinels', 'name', 'sentinelUsername', 'sentinelPassword', 'sentinelTLS', 'enableTLSForSentinelMode'],
+  ...['updateSentinels', 'protocol'],
+]
+
+/** Reads any `connection` that BullMQ takes. Throws `invalid-argument`. */
+export function targetOf(connection: string | Record<string, Any>): Target {
+  if (typeof connection === 'string') return { url: connection }
+  const allowed =
+    "an address such as 'file:./data', what open() returned, or the options or client of a Redis"
+  if (typeof connection !== 'object' || connection === null)
+    throw invalidArgument('connection', connection, allowed)
+  const { isCluster, options, duplicate, sendCommand } = connection
+  if (isCluster === true) return { client: connection as RedisClient }
+  // ioredis fills in its defaults, and turns keepAlive off.
+  if (isCluster === false && options)
+    return ofOptions({ ...options, url: undefined, keepAlive: options.keepAlive || undefined })
+  if (duplicate === undefined && sendCommand === undefined) {
+    const why = 'in althing/bullmq; pass the result of open(url, { timeout }) as the connection'
+    warnOfNoEffect(connection, ['connectTimeout', 'commandTimeout', 'socketTimeout'], why)
+    return ofOptions(connection)
+  }
+  if (!('isOpen' in connection && 'options' in connection))
+    throw invalidArgument(
+      'connection',
+      'a client of Redis',
+      `${allowed}: for this client, write 'redis://HOST:PORT'`,
+    )
+  // node-redis
+  const { username, password, database: db, socket } = options ?? {}
+  const { host, port, path, family, tls, reconnectStrategy: _, ...secure } = socket ?? {}
+  if (options?.url && host === undefined && path === undefined) return ofOptions({ url: options.url })
+  return ofOptions({ host, port, path, family, username, password, db, tls: tls && secure })
+}
+
+function ofOptions(options: Record<string, Any>): Target {
+  const { url, password, db, tls, keyPrefix, sentinels } = options
+  if (keyPrefix) throw lacking('the option keyPrefix of connection', "use the queue's prefix, as in BullMQ")
+  if (sentinels && !options['name']) throw lacking('the option sentinels of connection without name')
+  const whole = urlOf(options)
+  if (!/^(redis|valkey)/.test(whole)) return { url: whole }
+  const isSecure = /^(rediss|valkeys):/.test(whole)
+  if (url)
+    warnOfNoEffect(
+      { db, password, tls: !isSecure && tls },
+      ['db', 'password', 'tls'],
+      'beside connection.url; put it in the URL',
+    )
+  const more = Object.entries(options).filter(
+    ([name, value]) => passedOn.includes(name) && (value ?? undefined) !== undefined,
+  )
+  if (isSecure && Object.keys(tls || {}).length > 0) more.push(['tls', tls])
+  if (sentinels) more.push(['followsSentinels', true])
+  return more.length === 0 ? { url: whole } : { url: whole, more: Object.fromEntries(more) }
+}
+
+function urlOf(options: Record<string, Any>): string {
+  if (options['url']) return options['url'] as string
+  const { host = '127.0.0.1', port = 6379, username, password, db = 0, tls } = options
+  const user =
+    (password ?? undefined) === undefined
+      ? ''
+      : `${encodeURIComponent(username ?? '')}:${encodeURIComponent(password)}@`
+  return `${tls ? 'rediss' : 'redis'}://${user}${host.includes(':') ? `[${host}]` : host}:${port}/${db}`
+}

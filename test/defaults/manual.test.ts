@@ -1,0 +1,62 @@
+// Every figure in the manual's table of defaults comes from the code, mostly by way of the pinned list.
+import { expect, test } from 'vitest'
+import { actorLimits } from '../../src/blocks/actors/actor-parts.ts'
+import { headerFrom } from '../../src/blocks/queues/job-options.ts'
+import { durationArgument } from '../../src/core/contracts/duration-argument.ts'
+import { readText } from '../architecture/source-tree.ts'
+
+/** For each row, the sources of its figures from left to right. */
+const sources: Record<string, readonly (string | number | undefined)[]> = {
+  job: [
+    'QueueOptions.attempts',
+    headerFrom({ id: 'a' }, 0).uniqueUntilMs,
+    'QueueOptions.results.max',
+    'QueueOptions.results.for',
+  ],
+  'BullMQ job': ['DefaultJobOptions.removeOnComplete'],
+  workflow: ['StepOptions.attempts', 'StartOptions.keepFor'],
+  'actor call': [actorLimits.receiptMs, 'ActorsOptions.keepKeysFor'],
+  'actor tell': ['ActorRetryPolicy.attempts', 'ActorsOptions.keepKeysFor'],
+  'actor timer or effect': ['ActorRetryPolicy.attempts'],
+  task: ['TaskOptions.attempts', 'TaskOptions.keepFor'],
+  'cron run': ['ScheduleOptions.maxAttempts', 'ScheduleOptions.maxHistory'],
+  once: ['OnceOptions.keepFor'],
+  'idempotent request': ['IdempotencyOptions.keepFor'],
+  'outbox and inbox': ['RelayOptions.attempts', 'InboxOptions.keepFor'],
+  'topic message': ['TopicConfiguration.retention.time'],
+  'bus message': [],
+  'live output': ['LiveOptions.retention'],
+  session: ['SessionsOptions.keepFor'],
+  'policy call': ['RetryRules.attempts'],
+  'gateway request': ['RoutingOptions.maxAttempts'],
+  'cache load': ['CacheOptions.ttl'],
+  configuration: ['ConfigServiceOptions.maxHistory'],
+  file: ['FileServiceOptions.keepDeletedFor'],
+  store: ['LocalStoreOptions.keepRevisions', 'LocalStoreOptions.keepMs'],
+}
+
+const pinned = readText('test/defaults/defaults.txt')
+  .split('\n')
+  .map((line) => line.split(' = '))
+
+function figureOf(text = 'unlimited'): number {
+  const bare = text.replace(/[",]/g, '')
+  if (bare === 'unlimited') return Infinity
+  return /\d$/.test(bare) ? Number(bare) : durationArgument('figure', bare)
+}
+
+function inCode(source: string | number | undefined): number | undefined {
+  if (typeof source !== 'string') return source
+  const line = pinned.find(([name]) => name === source)
+  return line && figureOf(line[1])
+}
+
+test('the table of defaults has the figures of the code', () => {
+  const rows = [...readText('docs/reference/defaults.md').matchAll(/^\| \[(.+?)\]\S+ (.*)/gm)]
+  expect(
+    rows.map(([, name, cells = '']) => [
+      name,
+      (cells.match(/\d[\d,]*[smhd]?|unlimited/g) ?? []).map(figureOf),
+    ]),
+  ).toEqual(Object.entries(sources).map(([name, row]) => [name, row.map(inCode)]))
+})

@@ -1,0 +1,104 @@
+// Each warning comes once in a process, so this file has a process of its own.
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest'
+import { z } from 'zod'
+import { Queue, Worker } from '../../src/compat/bullmq/index.ts'
+import { messageType } from '../../src/core/messages/types/message-type.ts'
+import { Althing, open } from '../../src/index.ts'
+import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
+
+type Use = (althing: Althing) => unknown
+
+const date = new Date(0)
+const settings = {
+  attempts: 1,
+  backoff: { first: 5 },
+  concurrency: 2,
+  rate: { max: 1, per: 5 },
+  perKey: { concurrency: 1 },
+  results: { max: 1 },
+}
+
+afterAll(removeScratchFolders)
+
+async function warningsOf(use: Use, isFaked = true): Promise<string> {
+  const emit = vi.spyOn(process, 'emitWarning').mockReturnValue().mockClear()
+  onTestFinished(() => void vi.useRealTimers())
+  if (isFaked) vi.useFakeTimers()
+  await using althing = await open('memory:')
+  await use(althing)
+  if (isFaked) await vi.advanceTimersByTimeAsync(1_000)
+  return emit.mock.calls.map(([text]) => String(text)).join('\n')
+}
+
+async function produce({ queues }: Althing, name: string, ofProducer: object, ofWorker: object) {
+  queues.open(name, ofWorker).process(() => {})
+  await (await queues.open(name, ofProducer).add(1)).result()
+}
+
+test.each<[string, Use]>([
+  ...Object.entries(settings).map(([name, value]): [string, Use] => [
+    name,
+    (althing) => produce(althing, name, { [name]: value }, {}),
+  ]),
+  ['attempts', ({ queues }) => queues.open('alone', { attempts: 1 }).add(1)],
+  ['at', ({ queues }) => queues.open('q').add(1, { delay: 1, at: date })],
+  ['afterAny', ({ queues }) => queues.open('q').add(1, { afterAny: true })],
+  ['timeZone', ({ queues }) => queues.open('q').repeat('r', 1, { every: '1h', timeZone: 'UTC' })],
+  ['commitEvery', ({ topics }) => topics.topic('t').consume('g', { commit: 'manual', commitEvery: '1s' })],
+  ['score', ({ compute }) => compute.work({ tasks: { run() {} }, schedules: false, score: () => 0 })],
+  ['stalledInterval', (connection) => new Worker('q', null, { connection, stalledInterval: 5 }).close()],
+  ['connectTimeout', () => new Queue('q', { connection: { url: 'memory:', connectTimeout: 5 } }).close()],
+])('%s warns where it has no effect', async (name, use) => {
+  expect(await warningsOf(use)).toContain(`the option ${name} has no effect`)
+})
+
+test("a cluster's options warn on another engine", async () => {
+  const options = { clusterId: 'a', region: 'b', mustExist: true, awaitStore: false }
+  const text = await warningsOf(
+    async () => (await open(`file:${scratchFolder('warnings')}`, options)).close(),
+    false,
+  )
+  expect(text.match(/(?<=option )\w+/g)).toEqual(Object.keys(options))
+})
+
+test.each<[string, Use]>([
+  ['data.job', ({ queues }) => queues.open('q').add({ job: date })],
+  [
+    'its result.step',
+    ({ workflows }) => workflows.saga('w', (saga) => saga.step('s', () => ({ step: date }))).run(1),
+  ],
+  [
+    'input.tell',
+    ({ actors }) =>
+      actors
+        .open('a', { state: {}, methods: { run: (_, input: object) => input } })
+        .tell('a', 'run', { tell: date }),
+  ],
+  ['its answer.once', ({ transactions }) => transactions.once('o', { key: 'a' }, () => ({ once: date }))],
+  ['input.task', ({ compute }) => compute.submit('run', { task: date })],
+  ['data.bus', ({ bus }) => bus.publish('news', { bus: date })],
+  ['value.cache', ({ caches }) => caches.open('c').getOrLoad('a', () => ({ cache: date }))],
+])('a Date in %s warns', async (place, use) => {
+  expect(await warningsOf(use)).toContain(`${place} is a Date`)
+})
+
+test.each<[string, Use]>([
+  [
+    'a definition that producer and worker share',
+    (althing) => produce(althing, 'shared', settings, settings),
+  ],
+  [
+    'a default that only the producer spells out',
+    (althing) => produce(althing, 'spelt', { attempts: 3 }, {}),
+  ],
+  [
+    'a kept date',
+    ({ raw, world }) => new Althing(raw, world, { keepDates: true }).queues.open('q').add({ kept: date }),
+  ],
+  [
+    'a date that a schema restores',
+    () => messageType('t', { schema: z.object({ typed: z.coerce.date() }) }).encode({ typed: date }),
+  ],
+])('%s gets no warning', async (_, use) => {
+  expect(await warningsOf(use)).toBe('')
+})
