@@ -226,3 +226,17 @@ test('200 agents with tools survive a deploy, a database restart and SIGKILL, an
   await scene.takeTurn(4, async () => {})
   console.log({ repeatedAfterKill: cut.length, ...stops() })
 })
+
+test('the chat page asks for an approval, also after a reload', { tags: 'long' }, async () => {
+  const [fleet, browser] = [new Fleet(folder, { ALTHING_URL: 'memory:' }), await TestBrowser.start()]
+  onTestFinished(async () => void (await Promise.all([browser.close(), fleet.close()])))
+  const { page } = browser
+  await fleet.start('only')
+  await page.goto(await fleet.listen())
+  await page.getByLabel('Question').fill('mail hello')
+  await page.getByRole('button', { name: 'Send' }).click()
+  await page.getByRole('button', { name: 'Deny' }).waitFor()
+  await page.reload()
+  await page.getByRole('button', { name: 'Approve' }).click()
+  await page.getByText('The tool said: sendMail').waitFor()
+})
