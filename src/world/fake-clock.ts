@@ -25,9 +25,10 @@ export function realImmediate(callback: () => void): void {
 /** Gives `settle` one turn of the event loop before each `advanceTimersByTimeAsync` resolves. */
 export function afterEachAdvance(clock: FakeClock, settle: () => void): void {
   const advance = clock.tickAsync.bind(clock)
-  clock.tickAsync = (ms) =>
-    advance(ms).finally(() => {
-      settle()
-      return new Promise<void>(realImmediate)
-    })
+  clock.tickAsync = async (ms) => {
+    const nowMs = await advance(ms)
+    settle()
+    await new Promise<void>(realImmediate)
+    return nowMs
+  }
 }

@@ -31,7 +31,7 @@ async function outputOf(main: string): Promise<string> {
 }
 
 test('NestJS processes a job, and Bull Board shows it', async () => {
-  const [nest = '', board = ''] = readText('docs/guides/bullmq.md').match(/(?<=```typescript\n)[^`]+/g) ?? []
+  const [nest = '', board = ''] = readText('docs/guides/bullmq.md').match(/(?<=```mts\n)[^`]+/g) ?? []
   writeFiles(folder, { 'nest.mts': nest, 'board.mts': board })
   const main = `import { NestFactory } from '@nestjs/core'
 import { adapter, queue } from './board.mjs'
