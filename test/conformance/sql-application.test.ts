@@ -89,6 +89,28 @@ describe.skipIf(isAbsent)('our tables', () => {
     expect(await outbox.parked()).toMatchObject([{ topic: 'mail', data: 7 }])
   })
 
+  test("erasing a workflow deletes the results of its own and its children's steps", async () => {
+    const { pool, transactions } = await scene()
+    const database = postgres(pool)
+    const book = (saga: Saga, who: string) => saga.transaction('book', database, () => who)
+    const child = transactions.saga('child', book)
+    const pay = transactions.saga('pay', async (saga) => saga.child('more', child, await book(saga, saga.id)))
+    for (const id of ['ada', 'bob']) await pay.run(null, { id })
+    await expect(pay.erase('ada')).rejects.toThrow('SQL step "book"')
+    await expect(pay.erase('ada', { databases: database as never })).rejects.toThrow('a list')
+    expect(await pay.erase('ada', { databases: [database] })).toBe(true)
+    const { rows } = await pool.query('select result from althing_steps order by 1')
+    expect(rows).toEqual(['"bob"', '"bob"', null, null].map((result) => ({ result })))
+  })
+
+  test('erasing a stored workflow shuts out its unfinished step', async () => {
+    const { pool, althing, transactions, count } = await scene()
+    const value = Buffer.from(readText('test/compatibility/testdata/sql-step.json'))
+    await althing.raw.txn({ then: [{ op: 'put', key: '/althing/transactions/ended/pay/1', value }] })
+    await transactions.saga('pay').erase('1', { databases: [postgres(pool)] })
+    expect(await count('althing_steps')).toBe(1)
+  })
+
   test('a backup has them, wherever they are', async () => {
     const { url, pool, althing, transactions } = await scene()
     await pool.query('create table orders (id int)')

@@ -1,20 +1,33 @@
 import { deleteKey, writtenAt } from '../../core/block/key-operations.ts'
-import { refusal } from '../../core/contracts/errors.ts'
+import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { withinTime } from '../transactions/within-time.ts'
 import { deleteHistory, readSaga } from './history.ts'
-import { hasEnded, keys, placeOf } from './saga-record.ts'
+import { hasEnded, keys, placeOf, type SagaRecord, stepKeyOf } from './saga-record.ts'
+import type { SqlSteps } from './sql-steps.ts'
 import { indexedStatesOf } from './state-index.ts'
+
+interface Erasure {
+  readonly store: Store
+  readonly world: World
+  /** One for each of the caller's `databases`. */
+  readonly tables: readonly SqlSteps<unknown>[] | undefined
+}
+
+const sqlTimeoutMs = 30_000
 
 /** The result of a step that took an update begins with the id of its reply. */
 const updateId = /^\{"id":"([\da-f]{64})"/
 
 /** Deletes an ended saga, after its children and replies, so that a repeat finds the rest. `mail` identifies a child. */
 export async function erase(
-  store: Store,
+  erasure: Erasure,
   path: string,
   options: CallOptions,
   mail?: string,
 ): Promise<boolean> {
+  const { store } = erasure
   for (;;) {
     const found = await readSaga(store, path, options)
     if (found === undefined) return false
@@ -26,13 +39,32 @@ export async function erase(
         name,
         id,
       })
+    await eraseSqlResults(erasure, record, options)
     for (const { kind, child, result = '' } of record.steps) {
-      if (child !== undefined) await erase(store, child.path, options, child.mail)
+      if (child !== undefined) await erase(erasure, child.path, options, child.mail)
       const reply = kind === 'wait' ? updateId.exec(result)?.[1] : undefined
       if (reply !== undefined) await store.txn({ then: [deleteKey(keys.replies + reply)] }, options)
     }
     const entries = indexedStatesOf(record).map((state) => deleteKey(`${keys.index}${state}/${path}`))
     const then = [deleteKey(key), ...deleteHistory(record), ...entries]
     if ((await store.txn({ compare: [writtenAt(key, modRevision)], then }, options)).succeeded) return true
+  }
+}
+
+/** Only the saga's record leads to these rows, so it must outlive them. */
+async function eraseSqlResults(
+  { world, tables }: Erasure,
+  record: SagaRecord,
+  { signal, timeoutMs = sqlTimeoutMs }: CallOptions,
+): Promise<void> {
+  for (const step of record.steps.filter(({ isSql }) => isSql)) {
+    if (tables === undefined)
+      throw invalidArgument(
+        'databases',
+        tables,
+        `a list with the database of the SQL step "${step.name}", which holds its result`,
+      )
+    for (const table of tables)
+      await withinTime(world, timeoutMs, signal, (limit) => table.erase(stepKeyOf(record, step), limit))
   }
 }

@@ -30,7 +30,7 @@ type Notes = 'isSharedByStep' | 'patches' | 'locks' | 'takenSignals' | 'unresolv
 type Routing = 'queue' | 'job' | 'worker' | 'timer' | 'timerMs'
 type StepNotes = 'progress' | 'draws' | 'order' | 'result' | 'isAbandoned' | 'isBranch' | 'isUnused'
 type Policy = RetryPolicy & { readonly parkAfter: number }
-export type StepTraits = Pick<StepRecord, 'isBranch' | 'isInternal' | 'lock' | 'drawn'>
+export type StepTraits = Pick<StepRecord, 'isBranch' | 'isInternal' | 'isSql' | 'lock' | 'drawn'>
 
 const resultsBytesMax = 32 * 1024 * 1024
 export const resultsTooLarge = `the step results of one run may total at most ${resultsBytesMax} bytes; use continueAsNew or child workflows`

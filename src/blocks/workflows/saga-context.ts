@@ -91,7 +91,7 @@ export class SagaContext implements Saga {
       typeof given[0] === 'function'
         ? this.#inStore(run, options)
         : this.#inSql(SqlSteps.of(this.#execution.world, database as SqlDatabase<never>), run, options)
-    return this.#activity(name, work, options.compensate && undo)
+    return this.#activity(name, work, options.compensate && undo, database && { isSql: true })
   }
 
   child<Input, Result>(

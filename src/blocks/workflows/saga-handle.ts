@@ -2,7 +2,7 @@ import type { Duration } from '../../core/base/duration.ts'
 import { readKeys, recordIn } from '../../core/block/key-operations.ts'
 import { checkedName, shortText } from '../../core/block/names.ts'
 import { checkLoss } from '../../core/contracts/check-loss.ts'
-import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { AlthingError, invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import {
   assertKnownOptions,
   warnOfIgnoredOption,
@@ -13,6 +13,7 @@ import type { CallOptions, WriteOptions } from '../../core/contracts/store.ts'
 import { abortedError } from '../../core/contracts/waiting.ts'
 import { checkedKey } from '../transactions/idempotency-key.ts'
 import { inputText } from '../transactions/json-text.ts'
+import type { SqlDatabase } from '../transactions/sql/sql-database.ts'
 import { endText } from './ending.ts'
 import { erase } from './erase.ts'
 import { readResult, readSaga } from './history.ts'
@@ -23,6 +24,7 @@ import { valueBytesMax, valueIn } from './values.ts'
 import { newRecord, type SagaForm, sagaForms } from './saga-start.ts'
 import { type SagaStatus, statusOf } from './saga-status.ts'
 import { sendSignal, type Signal, type SignalOutcome } from './signals.ts'
+import { SqlSteps } from './sql-steps.ts'
 import { stageSignal } from './staged-signal.ts'
 import { takeStagedStart } from './staged-start.ts'
 import { cancel, retry, skip, terminate } from './operator-actions.ts'
@@ -346,14 +348,22 @@ export class SagaHandle<Input = unknown, Result = unknown> {
 
   /**
    * Deletes an ended saga and its children now, instead of after `keepFor`. Its id can then be started again.
-   * Returns false if there is no such saga.
-   * @throws `conflict` if it, or one of its children, has not ended.
+   * Returns false if there is no such saga. SQL steps keep their results in your `databases`, so list those.
+   * @throws `conflict` if it, or one of its children, has not ended, and `invalid-argument` if it needs `databases`.
    */
-  async erase(id: string, options: CallOptions = {}): Promise<boolean> {
-    assertKnownOptions(options, ['signal', 'timeoutMs'])
+  async erase(
+    id: string,
+    options: CallOptions & { readonly databases?: readonly SqlDatabase<unknown>[] } = {},
+  ): Promise<boolean> {
+    assertKnownOptions(options, ['databases', 'signal', 'timeoutMs'])
+    const { store, world } = this.#parts
+    const { databases, ...call } = options
+    if (databases !== undefined && !Array.isArray(databases))
+      throw invalidArgument('databases', typeof databases, 'a list, such as [postgres(pool)]')
+    const tables = options.databases?.map((database) => SqlSteps.of(world, database))
     const path = this.#pathOf(id)
-    await takeStagedStart(this.#parts, this.#form.queue, path, options)
-    return await erase(this.#parts.store, path, options)
+    await takeStagedStart(this.#parts, this.#form.queue, path, call)
+    return await erase({ store, world, tables }, path, call)
   }
 
   /**

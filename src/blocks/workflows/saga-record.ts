@@ -144,6 +144,8 @@ export interface StepRecord extends Attempts {
   cause?: StoredError
   /** True if the step calls a participant of a distributed transaction. */
   isBranch?: boolean
+  /** True if the step also stores its result in the application's SQL database. Version 0.3 does not set it. */
+  readonly isSql?: boolean
   /** The step's idempotency key, if it ran before a restart. */
   key?: string
   child?: Child

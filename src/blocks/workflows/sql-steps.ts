@@ -59,6 +59,13 @@ export class SqlSteps<Connection> {
     return this.#withRow(key, settings, (_, row) => Promise.resolve(foundIn(row)))
   }
 
+  /** Deletes the step's result. Its row stays, so that a late attempt cannot commit. */
+  async erase(key: string, signal: AbortSignal | undefined): Promise<void> {
+    await this.#withRow(key, { signal }, (connection) =>
+      this.#table.query(connection, 'update TABLE set result = null where id = ?', digestOf(key)),
+    )
+  }
+
   /** `done`: what the saga knows of the step. Its row may be gone by now. */
   undo(
     key: string,
