@@ -184,10 +184,29 @@ describe.skipIf(isAbsent)('a signal in a transaction', () => {
     const { althing, transactions } = await scene()
     const order = transactions.saga('order', paid)
     await order.start(null, { id: '1' })
-    await althing.queues
-      .open('transactions/order')
-      .add(JSON.parse(readText('test/compatibility/testdata/staged-signal.json')))
+    for (const name of ['outdated-signal', 'staged-signal'])
+      await althing.queues
+        .open('transactions/order')
+        .add(JSON.parse(readText(`test/compatibility/testdata/${name}.json`)), { key: 'order/1' })
     expect(await order.result('1')).toEqual({ cents: 30 })
+  })
+
+  test('follows a restart, but does not reach a later workflow with its id', async () => {
+    const { transactions, commit } = await scene()
+    const order = transactions.saga('order')
+    const send = (id: string, value: string) =>
+      commit((transaction) => order.signal(id, 'paid', value, { transaction }))
+    for (const id of '12') {
+      await order.start(null, { id })
+      await send(id, 'old')
+      await order.terminate(id)
+    }
+    await order.restart('1')
+    await order.erase('2')
+    await order.start(null, { id: '2' })
+    await send('2', 'new')
+    transactions.saga('order', paid)
+    expect([await order.result('1'), await order.result('2')]).toEqual(['old', 'new'])
   })
 
   test('reaches a workflow during a step', async () => {

@@ -57,6 +57,8 @@ export interface StagedStart {
 export interface StagedSignal {
   readonly path: string
   readonly signal: Readonly<Record<'queue' | 'name' | 'value' | 'key', string>>
+  /** The start time of the saga that the sender saw. Absent if its start was still a job. */
+  readonly startMs?: number | undefined
 }
 
 type Staged = StagedStart | StagedSignal

@@ -31,6 +31,8 @@ export interface Signal {
   readonly start?: SagaRecord
   /** A SQL transaction has committed it, so a full mailbox must take it, and its jobs may repeat it late. */
   readonly isStaged?: true
+  /** Limits it to the saga with this start time, which `continueAsNew` and restarts keep. */
+  readonly startMs?: number | undefined
 }
 
 const waitingMax = 1_000
@@ -66,7 +68,7 @@ export async function sendSignal(
     const mayBeStaged = isFirst && (open ?? ended) === undefined
     if (mayBeStaged && (await takeStagedStart(parts, signal.queue, path, options))) continue
     if (record === undefined && ended === undefined) throw unknownSaga(path)
-    if (record === undefined) return 'ended'
+    if (record === undefined || record.atMs !== (signal.startMs ?? record.atMs)) return 'ended'
     if (record.state !== 'running') {
       if (start === undefined) return 'ended'
       const { name: saga, id } = placeOf(path)

@@ -19,23 +19,24 @@ export async function stageSignal(
   const { path, signal } = staged
   const { sql, queue } = jobs.sqlOf(signal.queue)
   const read = (key: string) => sql.readKey(transaction, key)
-  const stored = async (): Promise<SagaRecord['state'] | undefined> => {
+  const stored = async (): Promise<Partial<SagaRecord> | undefined> => {
     const record = (await read(keys.open + path)) ?? (await read(keys.ended + path))
-    return record && (JSON.parse(textFromBytes(record)) as SagaRecord).state
+    return record && (JSON.parse(textFromBytes(record)) as SagaRecord)
   }
-  let state = await stored()
+  let saga = await stored()
   // Without the job of a staged start, a worker may just have stored the record.
-  state ??= (await sql.has?.(transaction, queue, stagedJobOf(path))) ? 'running' : await stored()
+  saga ??= (await sql.has?.(transaction, queue, stagedJobOf(path))) ? { state: 'running' } : await stored()
   if (await read(keys.sent + sentIdOf(path, signal.name, signal.key))) return 'duplicate'
-  if (state === undefined) throw unknownSaga(path)
-  if (state !== 'running') return 'ended'
-  return (await jobs.stageJobs(transaction, staged, jobsOf(staged), options)) ? 'accepted' : 'duplicate'
+  if (saga === undefined) throw unknownSaga(path)
+  if (saga.state !== 'running') return 'ended'
+  const data = { ...staged, startMs: saga.atMs }
+  return (await jobs.stageJobs(transaction, data, jobsOf(staged), options)) ? 'accepted' : 'duplicate'
 }
 
 export async function deliverStagedSignal(parts: SagaParts, staged: StagedSignal): Promise<void> {
-  const { path, signal } = staged
-  const outcome = await sendSignal(parts, path, { ...signal, isStaged: true }).catch((error: unknown) =>
-    isAlthingError(error, 'not-found') ? 'ended' : Promise.reject(error),
+  const { path, signal, startMs } = staged
+  const outcome = await sendSignal(parts, path, { ...signal, startMs, isStaged: true }).catch(
+    (error: unknown) => (isAlthingError(error, 'not-found') ? 'ended' : Promise.reject(error)),
   )
   const text = 'a workflow ended before a signal from a SQL transaction reached it; dropping the signal'
   if (outcome === 'ended') parts.world.logger.log('warn', text, { ...placeOf(path), signal: signal.name })
