@@ -198,3 +198,29 @@ test.each([
   })
   expect((lines.join('') + encoder.close()).match(/(?<="type":")[^"]+/g)?.join(' ')).toBe(sent)
 })
+
+test('the format of the ai package sends the metadata of a model call that is not the last', () => {
+  const data = { type: 'finish', messageMetadata: { tokens: 7 } }
+  expect(new UiMessageEncoder('a').encode({ type: 'chunk', id: '', data })).toContain(
+    '{"type":"message-metadata","messageMetadata":{"tokens":7}}',
+  )
+})
+
+test('a restarted workflow reopens the stream that its rollback ended', async () => {
+  await simulate(async ({ store, world }) => {
+    await using althing = new Althing(store, world)
+    const live = althing.bus.live('a')
+    let runs = 0
+    const turn = althing.workflows.saga('turn', async (saga) => {
+      await saga.step('open', (step) => live.produce(step, () => {}, { end: false }), {
+        compensate: () => live.end({ error: 'stopped' }),
+      })
+      await saga.step('answer', (step) => add(live, step, `run ${++runs}`))
+      if (runs === 1) throw new Error('the model is down')
+    })
+    await expect(turn.run(null, { id: '1' })).rejects.toThrow('the model is down')
+    await turn.restart('1')
+    await turn.result('1')
+    expect(await chunksOf(live)).toEqual(['run 2'])
+  })
+})

@@ -5,6 +5,7 @@ import type { LiveEvent } from './live-types.ts'
 interface UiChunk {
   readonly type?: string
   readonly messageId?: string
+  readonly messageMetadata?: unknown
 }
 
 /**
@@ -52,7 +53,8 @@ export class UiMessageEncoder {
       return lineOf({ ...chunk, messageId: (this.#messageId ??= chunk.messageId ?? this.#name) })
     if (chunk.type === 'finish') {
       this.#finish = chunk
-      return ''
+      const { messageMetadata } = chunk
+      return messageMetadata === undefined ? '' : this.#chunk({ type: 'message-metadata', messageMetadata })
     }
     const line = lineOf(chunk)
     const hash = textHash(line)
