@@ -93,6 +93,12 @@ export class ServerDrain {
       if (isEventFeed(this.#world, response)) socket.destroySoon()
   }
 
+  /** Closes the answers that their clients can resume elsewhere. */
+  closeResumable(): void {
+    for (const response of this.#open)
+      if (/\r\nx-althing-resumable:/i.test(headOf(response))) response.socket?.destroySoon()
+  }
+
   /** Closes all connections that are left, WebSockets too. */
   cut(): void {
     if (this.#server.listening) this.#server.close()
@@ -127,6 +133,10 @@ function makeLast(response: ServerResponse): void {
 /** An `EventSource` uses GET, and reconnects. Events in reply to another method are an answer, which no client resumes. */
 function isEventFeed(world: Pick<World, 'compatibility'>, response: ServerResponse): boolean {
   if (response.req.method !== 'GET' && !keeps(world, 'event-streams')) return false
-  // `getHeader` does not know the fields that were given to `writeHead`. Only the text of the head has them all.
-  return /\r\ncontent-type: *text\/event-stream/i.test(String(Reflect.get(response, '_header')))
+  return /\r\ncontent-type: *text\/event-stream/i.test(headOf(response))
+}
+
+/** `getHeader` does not know the fields that were given to `writeHead`. Only the text of the head has them all. */
+function headOf(response: ServerResponse): string {
+  return String(Reflect.get(response, '_header'))
 }

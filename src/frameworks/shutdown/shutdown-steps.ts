@@ -31,6 +31,8 @@ export interface ShutdownPlan {
 const leaveMs = 2_000
 /** After the grace time: for the user's `close` steps together, and again for `althing`. */
 const closeMs = 2_000
+/** For the last output of drained work to reach its clients. */
+const flushMs = 1_000
 const timerSlackMs = 50
 
 /** The order of a shutdown. A step that fails or hangs is reported, and the later ones still run. */
@@ -112,7 +114,11 @@ export class ShutdownSteps {
     // A request may wait for a job of this process. But one that never ends must leave the jobs their time.
     await settledWithin(althing.world, requests, this.#leftMs / 2)
     if (signal.aborted) return
-    await Promise.all([requests, this.#drainBlocks(), ...drain.map((step) => this.#attempt(step))])
+    await Promise.all([this.#drainBlocks(), ...drain.map((step) => this.#attempt(step))])
+    // A live stream that is still open may wait for hours, such as for an approval.
+    await settledWithin(althing.world, requests, Math.min(flushMs, this.#leftMs / 2))
+    for (const server of servers) server.closeResumable()
+    await requests
   }
 
   #drainBlocks(): Promise<void> {

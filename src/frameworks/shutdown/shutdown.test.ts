@@ -286,6 +286,21 @@ test("with compatibility '0.2', an endless stream of events that answers a POST 
   expect([await stop(), answer.status]).toEqual([clean, 200])
 })
 
+test('lets an answer for useChat finish, and hands over one that still waits', async () => {
+  const { stop, url } = await serving(
+    (request, response) => void althing.bus.live(`a${request.url}`).sse(request, response, { format: 'ai' }),
+    { grace: '6s' },
+  )
+  const ask = (path: string) => fetch(url + path, { method: 'POST' })
+  const answers = [await ask('/ends'), await ask('/waits')].map((each) => each.text().catch(() => 'closed'))
+  setTimeout(() => void althing.bus.live('a/ends').end(), 1_300)
+  expect(await Promise.all([stop(), ...answers])).toEqual([
+    clean,
+    expect.stringContaining('[DONE]'),
+    'closed',
+  ])
+})
+
 test('names the requests and jobs that it cut', async () => {
   const { stop, url } = await serving((_, response) => response.write('a'), { grace: '300ms' })
   const queue = althing.queues.open('mails')

@@ -36,7 +36,8 @@ const sseHeaders = {
   'cache-control': 'no-store, no-transform',
   'x-accel-buffering': 'no',
 }
-const uiHeaders = { ...sseHeaders, 'x-vercel-ai-ui-message-stream': 'v1' }
+/** The last one tells `shutdown` that another process can continue this answer. */
+const uiHeaders = { ...sseHeaders, 'x-vercel-ai-ui-message-stream': 'v1', 'x-althing-resumable': '1' }
 const fromStart: Start = { status: 200, cursor: undefined }
 const ssePreamble = 'retry: 500\n\n'
 const sseHeartbeat = ':\n\n'
