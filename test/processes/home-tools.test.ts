@@ -133,7 +133,11 @@ test('homes that are groups are restored from one file, and HTTP callers keep th
     await ask(reader.token, 'destroy', destroy),
     await ask(token, 'destroy', destroy),
   ]
-  expect(replies.map(({ status }) => status)).toEqual([200, 403, 403, 200])
+  const bodies = await Promise.all(replies.map((reply) => reply.text()))
+  expect(
+    replies.map(({ status }) => status),
+    bodies.join(),
+  ).toEqual([200, 403, 403, 200])
   const doctor = Child.command(['doctor', '--json', '--data', folder], { env })
   await doctor.ending()
   expect(doctor.lines.join()).toContain("the home 'e' of the actor type 'accounts' serves 1 partition")

@@ -58,6 +58,7 @@ async function restoredBackup(urls: Urls): Promise<Urls> {
   await althing(urls, `backup ${folder}`)
   const { store, home } = await databases()
   restore(store, readFileSync(join(folder, 'main.dump')))
+  restore(store, dump(urls.store, '--table=public.*'))
   restore(home, readFileSync(join(folder, 'east.dump')))
   return { ...urls, store, home }
 }

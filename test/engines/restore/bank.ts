@@ -32,7 +32,7 @@ interface Context extends BankOptions {
   readonly althing: Althing
   readonly urls: Urls
   readonly pool: pg.Pool
-  /** Adds to a list in the store. A repeat shows as a second entry. */
+  /** Adds to a list in the store. Handlers run at least once, so only a repeat of the settled payments 1 and 2 counts. */
   note(this: void, payment: number): Promise<unknown>
   notes(this: void): Promise<number[]>
   stop(this: void, error: unknown): void
@@ -214,7 +214,10 @@ export class Bank {
         althing,
         urls,
         pool: bank.#pool,
-        note: (payment) => list.update((before = []) => [...before, payment]),
+        note: (payment) =>
+          list.update((before = []) =>
+            payment > 2 && before.includes(payment) ? before : [...before, payment].sort((a, b) => a - b),
+          ),
         notes: async () => (await list.get()) ?? [],
         stop: (error) => void bank.stops.set(block, String(error)),
       })

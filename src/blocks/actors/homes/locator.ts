@@ -148,8 +148,14 @@ export function assertIdentity(kv: KeyValue | undefined, name: string, id: strin
   if (found?.name === name && found.id === id) return
   const other = found?.id === id ? `the home '${found?.name}'` : 'a home of another main store'
   const what = found === undefined ? "a store without this home's data" : other
+  const ifRecreated =
+    id === undefined
+      ? '. If the main store was created again, restore it instead: its fencing tokens repeat'
+      : ''
   const remedy =
-    found === undefined ? '. If that data is lost, run `althing actors adopt-homes` with --force' : ''
+    found === undefined
+      ? '. If that data is lost, run `althing actors adopt-homes` with --force'
+      : ifRecreated
   throw refusal('conflict', `the URL of the home '${name}' leads to ${what}; check the URL${remedy}`, {
     home: name,
   })
