@@ -102,12 +102,8 @@ async function openOn(
       const found = capabilitiesOf(settings)
       const features = await prepareSchema(world, client, checked)
       await connection.timeline.adopt(client)
-      return {
-        capabilities: found,
-        host: client.host,
-        isPooled: !isDirect(client, settings.pid),
-        ...features,
-      }
+      const hasPooler = !isDirect(client, settings.pid)
+      return { capabilities: found, host: client.host, isPooled: hasPooler, ...features }
     })
     if (!capabilities.linearizable) warnOfStandby(world)
     const calls = new Calls(world, connection, timeoutMs)
