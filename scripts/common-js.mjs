@@ -51,7 +51,7 @@ function statementText(node, code, mutable) {
       throw new Error(`${local.name} can change, and another chunk would not see it: export a function`)
     return [exported.name, local.name]
   })
-  // Names of one or two letters are the bundler's own. No tool needs to find those in the text, so they take the shorter form.
+  // Names of one or two letters are the bundler's own. Node.js need not find those in the text, so they take the shorter form.
   if (pairs.length > 2 && pairs.every(([name]) => name.length <= 2))
     return `Object.assign(exports, { ${pairs.map((pair) => pair.join(': ')).join(', ')} });`
   return pairs.map(([name, value]) => `exports.${name} = ${value};`).join('\n')

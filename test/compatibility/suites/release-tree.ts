@@ -43,8 +43,9 @@ const chunks = (pattern: string): string[] =>
 
 /** A module that exports one of {@link bundled}. The bundler has shortened its name. */
 function fromBundle(name: string): string {
+  const exported = new RegExp(`^(?:exports\\.|Object.assign\\(exports,.* )(\\S+)(?: =|:) ${name}[;, ]`, 'm')
   for (const chunk of chunks('*')) {
-    const short = new RegExp(`^exports\\.(\\S+) = ${name};`, 'm').exec(readFileSync(chunk, 'utf8'))?.[1]
+    const short = exported.exec(readFileSync(chunk, 'utf8'))?.[1]
     if (short !== undefined)
       return `import chunk from '${pathToFileURL(chunk).href}'\nexport const ${name} = chunk.${short}\n`
   }
