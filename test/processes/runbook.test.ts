@@ -119,3 +119,13 @@ test('recover a lost home, with a dump and without', async () => {
   await althing(empty, 'actors add-home accounts main')
   await althing(empty, 'doctor')
 })
+
+test('a backup of the wrong database warns, and doctor fails for a dropped home', async () => {
+  const [urls, folder] = [await databases(), scratchFolder('runbook')]
+  expect(await althing(urls, `backup ${folder}/empty`)).toContain('looks unused')
+  await pay(urls, [1])
+  expect(await althing(urls, `backup ${folder}/full`)).not.toContain('looks unused')
+  expect(await althing(urls, `backup verify ${folder}/full`, 2)).toContain('into an empty database')
+  const home = Object.assign(new URL(urls.home), { pathname: '/dropped' }).href
+  expect(await althing({ ...urls, home }, 'doctor --json', 1)).toContain('cannot be used')
+})

@@ -1,3 +1,4 @@
+import { markMigrated } from '../../core/block/pairing.ts'
 import type { BlockData } from '../../core/contracts/block-data.ts'
 import { recordIn } from '../../core/block/key-operations.ts'
 
@@ -21,6 +22,7 @@ export const actorInventory: BlockData = {
     { prefix: '/althing/actors/*/live/homes', lifetime: 'durable', decode: recordIn },
     { prefix: '/althing/actors/*/live/relays', lifetime: 'durable' },
     { prefix: '/althing/actors/*/home/paused', lifetime: 'process' },
+    { prefix: '/althing/actors/*/home/pair/', lifetime: 'durable', rewrite: markMigrated },
     { prefix: '/althing/actors/*/relay/', lifetime: 'durable', decode: recordIn },
     { prefix: '/althing/actors/*/recent/', lifetime: 'expiring' },
     { prefix: '/althing/actors/*/kept/', lifetime: 'expiring' },

@@ -1,3 +1,4 @@
+import { markMigrated } from '../../core/block/pairing.ts'
 import type { BlockData } from '../../core/contracts/block-data.ts'
 import { fileBlobsPrefix } from '../../core/contracts/file-marks.ts'
 import { decodeCounter } from './quotas.ts'
@@ -6,6 +7,7 @@ export const fileInventory: BlockData = {
   toFree: 'althing files rm PATH, then althing files collect',
   keys: [
     { prefix: '/althing/files/', lifetime: 'durable' },
+    { prefix: '/althing/files/pair', lifetime: 'durable', rewrite: markMigrated },
     { prefix: '/althing/files/l/', lifetime: 'process' },
     {
       prefix: '/althing/files/q/',

@@ -36,6 +36,8 @@ export async function backUpStores(options: Options): Promise<void> {
   const plugin = await loadHomesPlugin()
   const stores: string[] = []
   await withDesk(options, async (desk, mainUrl) => {
+    if ((await desk.store.range({ key: '/althing/actors/' })).revision <= 1)
+      process.stderr.write('althing: this store looks unused, so check its URL\n')
     const partial = await mkdtemp(`${folder}.partial-`)
     const place = (name: string, url = ''): Place => ({ name, url, file: join(partial, `${name}.dump`) })
     const pause: Pause = (work) =>

@@ -1,4 +1,4 @@
-import { rmSync } from 'node:fs'
+import { existsSync, rmSync } from 'node:fs'
 import { mkdtemp, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
@@ -40,6 +40,12 @@ export function registerVerifyCommand(backup: Command): void {
 }
 
 async function verify(file: string, options: VerifyOptions): Promise<void> {
+  if (existsSync(join(file, 'main.dump')))
+    throw invalidArgument(
+      'file',
+      file,
+      "a cluster's backup. To verify a dump, restore it into an empty database",
+    )
   const folder = options.quick === true ? undefined : await scratchFolder(options.scratch)
   if (folder === undefined) return await report(file, await readBackupFile(file), [], options)
   process.once('exit', () => rmSync(folder, { recursive: true, force: true }))

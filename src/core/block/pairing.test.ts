@@ -88,3 +88,17 @@ test('stored records refuse a copy of one side, and accept a copy of both or a m
   await expect(check('b', '')).rejects.toMatchObject(refused)
   await expect(check('a', 'c')).rejects.toMatchObject(refused)
 })
+
+test('a migrated copy loses to its running original, whichever renews first', async () => {
+  const record = JSON.parse('{"generation":7,"atMs":0,"store":"","part":"","isMigrated":true}') as PairRecord
+  for (const isCopyFirst of [true, false]) {
+    const { pair, age } = setUp()
+    const part = { record: { ...record, isMigrated: false } }
+    const [original, copy] = [pair({ ...part }, part), pair({ record }, part)]
+    age()
+    if (isCopyFirst) await copy.renew()
+    await original.renew()
+    await expect(copy.renew()).rejects.toMatchObject(refused)
+    await original.check()
+  }
+})

@@ -1,7 +1,8 @@
 // Notices that a store and a part of its data elsewhere, such as a home or a bucket, no longer share one history.
 // See `docs/decisions/0120-pointers-name-their-history.md`.
+import type { Rewrite } from '../contracts/block-data.ts'
 import { type AlthingError, refusal } from '../contracts/errors.ts'
-import type { Store } from '../contracts/store.ts'
+import type { KeyValue, Store } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
 import { putJson, recordIn, writtenAt } from './key-operations.ts'
 
@@ -13,6 +14,8 @@ export interface PairRecord {
   /** The incarnations of the two sides. */
   readonly store: string
   readonly part: string
+  /** Set by a migration, until the new store starts a generation of its own. */
+  readonly isMigrated?: boolean
 }
 
 export interface SideState {
@@ -51,6 +54,11 @@ export const generationMs = 60_000
 /** The error of every block that stops after a restore. The message names the remedy. */
 export function diverged(message: string, details: object = {}): AlthingError {
   return refusal('conflict', message, { ...details, reason: 'diverged' })
+}
+
+/** A migrated store that lags has not failed over: its original is still in use, and must keep the part. */
+export async function markMigrated(kv: KeyValue): Promise<Rewrite> {
+  return { key: kv.key, record: { ...recordIn<PairRecord>(kv), isMigrated: true } satisfies PairRecord }
 }
 
 export function sideInStore(store: Store, key: string): Side {
@@ -139,6 +147,8 @@ export class Pairing {
     const isOtherStore = canTell && record.store !== now.store
     const isOtherPart = canTell && record.part !== now.part
     if (isOtherStore && !isOtherPart) return 'belongs to another copy of this store'
+    if (lead < 0 && store.record?.isMigrated === true)
+      return 'has been used by another copy of this store since the migration'
     if (lead < -1) return 'is newer than this store, which was restored or cloned'
     if (this.#options.isImmutable === true) return undefined
     return lead > 1 || (isOtherPart && !isOtherStore)

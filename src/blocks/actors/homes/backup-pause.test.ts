@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest'
 import type { KeyValue, Store } from '../../../core/contracts/store.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import { generationMs } from '../../../core/block/pairing.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
+import { Migration } from '../../../server/migration/migration.ts'
 import { Simulation } from '../../../testing/world/simulation.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
 import { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
@@ -158,3 +161,30 @@ test.each(['a backup', 'an old snapshot'])(
       await expect(live.total()).rejects.toThrow()
     }),
 )
+
+test.each([
+  ['goes on', 'problem'],
+  ['has stopped', 'ok'],
+])('if the original %s, the homes of a migrated store are rated %s', (original, severity) =>
+  simulate(1, async (world) => {
+    const { access, service } = await openBank(world)
+    const { raw: store } = await open('memory:', { world })
+    if (original === 'has stopped') await service.close()
+    await pause(world, 20_000)
+    await (await Migration.begin({ from: access.store, to: store, world })).cutOver()
+    await pause(world, 1.25 * generationMs)
+    expect(await plugin.findings({ ...access, store })).toMatchObject([{ severity }, { severity }])
+    expect(await plugin.findings(access)).toMatchObject([{ severity: 'ok' }, { severity: 'ok' }])
+  }),
+)
+
+test('a missing database is a problem, and a missing URL only a warning', () =>
+  simulate(1, async (world) => {
+    const { access } = await openBank(world)
+    const dropped = () => Promise.reject(refusal('not-found', 'the database does not exist'))
+    for (const [openHome, severity] of [
+      [dropped, 'problem'],
+      [undefined, 'warning'],
+    ] as const)
+      expect(await plugin.findings({ ...access, openHome })).toMatchObject([{ severity }, { severity }])
+  }))

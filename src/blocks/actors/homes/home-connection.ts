@@ -77,11 +77,17 @@ export class HomeConnection {
 
   /** A refusal by a connection that has been replaced is only an outage, so callers retry. */
   async #fail(store: Store, thrown: unknown): Promise<never> {
-    const { code, retryable, outcome } = asAlthingError(thrown)
+    const { code, message, retryable, outcome } = asAlthingError(thrown)
     if (!curable.has(code)) throw thrown
     const lookup = store === this.#current ? this.#lookUp() : undefined
     if (retryable || code === 'timeout') throw thrown
     const problem = await lookup
+    // Neither a dropped database nor an old password is the caller's fault.
+    if (code === 'not-found' || code === 'unauthenticated')
+      throw new AlthingError('unavailable', `the home '${this.#name}' is down: ${message}`, {
+        cause: thrown,
+        outcome,
+      })
     const isRetired = code === 'closed' && homeLoggers.has(store) && !isAlthingError(problem, 'closed')
     throw isRetired || store !== this.#current ? this.#replaced({ cause: thrown, outcome }) : thrown
   }

@@ -410,3 +410,21 @@ test('nothing moves to a home that is misconfigured, or that a host cannot use',
     expect(await refusalOf(openCounters(plain).host())).toMatch("no connection to the home 'a'")
   })
 })
+
+test.for(['not-found', 'unauthenticated'] as const)('a call waits while its home answers %s', (code) =>
+  withHomes(async (plain, bed) => {
+    let isDown = false
+    const refusing = intercepting((_, send, home) =>
+      isDown && home === 'a'
+        ? Promise.reject(new AlthingError(code, 'refused', { outcome: 'none' }))
+        : send(),
+    )
+    const counters = openCounters(bed.connect(plain, refusing))
+    await counters.setHomes(['a'])
+    await counters.host()
+    await counters.call(inA, 'add', 1)
+    isDown = true
+    plain.world.timers.after(5_000, () => void (isDown = false))
+    expect(await counters.call(inA, 'add', 1)).toBe(2)
+  }),
+)

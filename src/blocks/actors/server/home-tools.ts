@@ -68,8 +68,9 @@ async function examine(locator: Locator, type: string, home: string): Promise<Fi
     const message = `${title} disagrees with the main store about ${counted(wrong.length, 'partition')}`
     return problem('store', message, 'restore the main store and all homes from the same backup', about)
   } catch (error) {
-    const { code, message } = asAlthingError(error)
-    if (code === 'not-found' || code === 'permission-denied')
+    const { code, message, details } = asAlthingError(error)
+    const lacksUrl = code === 'not-found' && details?.['home'] === home
+    if (lacksUrl || code === 'permission-denied')
       return warning('store', `${title} was not checked`, message, about)
     const advice = 'check its server and its URL; calls to its actors wait while it is down'
     return problem('store', `${title} cannot be used: ${message}`, advice, about)
