@@ -17,7 +17,7 @@ import { admittedListener, apiListenerLimits } from './http-admission.ts'
 import { apiRoutes, createHttpApp, type HttpAppOptions } from './http-app.ts'
 import { declaredAdapters } from '../../blocks/declared-adapters.ts'
 import { loadHomesPlugin } from '../homes/homes-plugin.ts'
-import { callersHome } from './access/callers-home.ts'
+import { callersHomes } from './access/callers-home.ts'
 import { HttpAccess, type HttpReach } from './access/http-access.ts'
 import { figuresOf } from './live/figures.ts'
 import { FiguresHistory } from './live/figures-history.ts'
@@ -158,7 +158,7 @@ export async function httpContext(options: HttpServerOptions): Promise<HttpConte
     history,
     node: servedNode(node, access),
     store: new CurrentCallersStore(own.capabilities),
-    openHome: async (name) => callersHome(await openHome(name), access),
+    openHome: callersHomes(openHome, access),
     closeStores: async () => void (await Promise.all([own.close(), stores.close(), homes.close()])),
     live: new LiveFeed(world, async () => JSON.stringify(await snapshots.take())),
     streams: new StreamSlots(streamsMax),

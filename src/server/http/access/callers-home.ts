@@ -4,7 +4,7 @@ import { currentCaller } from './caller-context.ts'
 import type { HttpAccess } from './http-access.ts'
 
 /** The node opens a home with its own credentials. A caller may use only the keys there that it may use in the main store. */
-export function callersHome(home: Store, access: HttpAccess): Store {
+function callersHome(home: Store, access: HttpAccess): Store {
   const refuse = (): never => {
     throw refusal('permission-denied', 'the HTTP API can only read and write the keys of a home')
   }
@@ -23,5 +23,18 @@ export function callersHome(home: Store, access: HttpAccess): Store {
     compact: refuse,
     watch: refuse,
     close: async () => {},
+  }
+}
+
+type OpenHome = (name: string) => Promise<Store>
+
+/** One object for each connection. After a refusal, a new one would mean that the home has been reconnected. */
+export function callersHomes(open: OpenHome, access: HttpAccess): OpenHome {
+  const known = new WeakMap<Store, Store>()
+  return async (name) => {
+    const home = await open(name)
+    const guarded = known.get(home) ?? callersHome(home, access)
+    known.set(home, guarded)
+    return guarded
   }
 }
