@@ -55,6 +55,8 @@ const writes = new Set(['apply', 'runJobs', 'addJob'])
 
 /** A store's connection to Redis, which reconnects automatically. */
 export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, unknown> {
+  /** Rises with each reconnect, which may lead to another server. */
+  connectCount = 0
   readonly #options: RedisConnectionOptions
   readonly #closing = sharedAbortController()
   #identity: string
@@ -93,6 +95,7 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
     if (this.#ready !== undefined) return this.#ready
     this.#opening ??= this.#open().finally(() => {
       this.#opening = undefined
+      this.connectCount++
     })
     return await this.#opening
   }

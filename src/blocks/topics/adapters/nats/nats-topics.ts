@@ -48,6 +48,8 @@ class NatsTopics implements LogServer {
   readonly #turns = new Turns()
   readonly #partitions = new Map<string, Known>()
   readonly #subscriptions = new Map<string, { unsubscribe(): void }>()
+  #lost: AbortSignal | undefined
+  #reconnectCount = 0
 
   constructor(nats: NatsAccess, durability: LogCapabilities['durability']) {
     this.capabilities = {
@@ -62,6 +64,12 @@ class NatsTopics implements LogServer {
     this.#nats = nats
     this.#streams = new TopicStreams(nats)
     this.#waiting = new WaitingReads(nats.world)
+  }
+
+  continuity(): string {
+    if (this.#lost !== this.#nats.lost()) this.#reconnectCount++
+    this.#lost = this.#nats.lost()
+    return String(this.#reconnectCount)
   }
 
   create(topic: TopicSettings, call: LogCall): Promise<void> {

@@ -70,6 +70,10 @@ class RedisTopics implements LogServer {
     this.#topicsKey = `{${connection.name}}:topics`
   }
 
+  continuity(): string {
+    return String(this.#connection.connectCount)
+  }
+
   async create(topic: TopicSettings, call: LogCall): Promise<void> {
     const keys = partitionsOf(topic.name, topic.partitions).map((each) => this.#streamOf(each))
     const args = [topic.name, JSON.stringify(topic)]

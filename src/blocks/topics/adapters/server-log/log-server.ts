@@ -20,7 +20,7 @@ import type { LogCall } from './log-calls.ts'
  *         '------ RetentionUpkeep ----------^
  */
 export interface LogServer {
-  /** See `Log.continuity`. Default: any outage may have been a failover. */
+  /** Changes after a failover that may have failed no call. See `Log.continuity`. */
   continuity?(): string
   readonly capabilities: LogCapabilities
   readonly native?: NativeTransactions

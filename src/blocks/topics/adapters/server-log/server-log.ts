@@ -56,7 +56,7 @@ export class ServerLog implements Log {
   }
 
   continuity(): string {
-    return this.#server.continuity?.() ?? String(this.#calls.outageCount)
+    return `${this.#calls.outageCount}/${this.#server.continuity?.()}`
   }
 
   async create(topic: TopicSettings, options: CallOptions = {}): Promise<void> {
