@@ -1,5 +1,5 @@
 import type { Requirements } from '../core/block/guarantees.ts'
-import type { BlockOperations } from '../core/block/operation.ts'
+import type { BlockOperations, Desk } from '../core/block/operation.ts'
 import type { BlockData } from '../core/contracts/block-data.ts'
 import type { SecretKeys } from '../core/contracts/secret-keys.ts'
 import type { World } from '../core/contracts/world.ts'
@@ -96,6 +96,8 @@ export interface Block {
   readonly desk?: {
     secrets?(file?: string): SecretKeys
     pairedLog?(url: string, world: World): Promise<object>
+    /** Records that blobs which `migrate` has moved belong to this store. */
+    claimBlobs?(desk: Pick<Desk, 'store' | 'world' | 'openBlobs'>): Promise<void>
     pairedBlobs?(url: string): Promise<object>
     /** Exports a `HomesPlugin`, for data that is spread over further stores. */
     homeTools?(): ServerModule

@@ -4,14 +4,24 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { KafkaServers, kafkaUnavailable } from '../engines/servers/kafka-servers.ts'
 import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
 import { S3Server, s3Login, s3Unavailable } from '../engines/servers/s3-server.ts'
+import { dump, newDatabase, restore } from '../engines/restore/incidents.ts'
 import { Child } from './support/child.ts'
 
 let postgres: PostgresServer
 const timeout = '1m'
 
-async function migrate(...args: string[]): Promise<string> {
-  const env = { AWS_ACCESS_KEY_ID: s3Login.user, AWS_SECRET_ACCESS_KEY: s3Login.password }
-  const child = Child.command(['migrate', postgres.url, ...args], { env })
+const migrate = (...args: string[]) => run(['migrate', postgres.url, ...args])
+const doctor = (url: string, places: Record<string, string>) => run(['doctor', '--url', url], places)
+
+async function clone(): Promise<string> {
+  const url = await newDatabase(postgres)
+  restore(url, dump(postgres.url))
+  return url
+}
+
+async function run(args: string[], places = {}): Promise<string> {
+  const env = { ...places, AWS_ACCESS_KEY_ID: s3Login.user, AWS_SECRET_ACCESS_KEY: s3Login.password }
+  const child = Child.command(args, { env })
   await child.ending()
   return child.lines.join('\n') + child.errors
 }
@@ -46,6 +56,11 @@ describe.skipIf(postgresUnavailable())('from PostgreSQL', () => {
       expect(await migrate(kafka.url, '--cut-over')).toContain('althing streams remove')
       await before.streams.remove('j')
       await before.topics.topic('out').remove()
+      const lines: string[] = []
+      const logger = { log: (_: string, message: string) => void lines.push(message) }
+      await using early = await open(await clone(), { log: kafka.url, logger, timeout })
+      await early.topics.list()
+      await expect.poll(() => lines.join(), { timeout: 30_000 }).toContain("hides this store's own topics")
       await using platform = await open('memory:', { log: kafka.url, timeout })
       const prepared = platform.topics.topic('t', { retention: { time: '1h' } })
       await prepared.describe()
@@ -57,11 +72,17 @@ describe.skipIf(postgresUnavailable())('from PostgreSQL', () => {
       await expect(topic.publish('late')).rejects.toThrow(`moved to ${kafka.url}`)
       expect(await migrate(kafka.url, '--cut-over')).toContain('already has a topic')
       expect(await migrate(kafka.url, '--cut-over', '--replace')).toContain('Moved 2 topics')
+      expect(await doctor(await clone(), { ALTHING_LOG_URL: kafka.url })).toMatch(/PROBLEM.*another copy/)
+      expect(await doctor(postgres.url, { ALTHING_LOG_URL: kafka.url })).not.toContain("the store's log")
+      // A deploy without the option `log` must leave the group's offset alone.
+      await expect(topic.consume('g')[Symbol.asyncIterator]().next()).rejects.toThrow('moved to')
+
+      await using after = await open(postgres.url, { log: kafka.url, timeout })
+      await after.topics.topic('t').publish('only on Kafka')
+      expect(await migrate(kafka.url, '--cut-over', '--replace')).toContain('would delete its newer messages')
       await postgres.query(
         'set search_path = althing; truncate log_topics, log_partitions, log_batches, log_producers',
       )
-
-      await using after = await open(postgres.url, { log: kafka.url, timeout })
       await using consumer = after.topics.topic('t').consume('g')
       expect((await consumer[Symbol.asyncIterator]().next()).value).toMatchObject({ key: 'f', offset: 3 })
       const fold = { initial: () => 0, apply: (count: number) => count + 1 }
@@ -83,6 +104,13 @@ describe.skipIf(postgresUnavailable())('from PostgreSQL', () => {
       await before.files.write('/late', 'y')
       await before.close()
       expect(await migrate(url, '--cut-over')).toContain('From now on')
+      expect(await doctor(await clone(), { ALTHING_BLOBS_URL: url })).toMatch(/WARNING.*another copy/)
+      expect(await doctor(postgres.url, { ALTHING_BLOBS_URL: url })).not.toContain("the store's blobs")
+      const empty = s3.url('empty')
+      expect(await doctor(postgres.url, { ALTHING_BLOBS_URL: empty })).toMatch(
+        /PROBLEM.*none of their contents/,
+      )
+      expect(await migrate(empty, '--cut-over')).toContain('only an outdated copy')
       await using late = await open(postgres.url, { timeout })
       await expect(late.files.write('/lost', 'z')).rejects.toThrow('moved to s3://')
       await postgres.query(

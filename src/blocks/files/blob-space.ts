@@ -35,6 +35,20 @@ export interface Bucket {
   readonly pairing: Pairing | undefined
 }
 
+export function bucketOf(
+  { store, world }: Pick<BlobSpaceParts, 'store' | 'world'>,
+  blobs: Blobs,
+  value: Uint8Array,
+): Bucket {
+  const identity = textFromBytes(value)
+  return {
+    blobs,
+    identity,
+    prefix: fileBlobsPrefix(identity),
+    pairing: blobPairing(store, world, blobs, identity),
+  }
+}
+
 interface Session {
   readonly id: string
   readonly lease: KeptLease
@@ -112,13 +126,7 @@ export class BlobSpace {
       )
       value = pageOf(replies[0]).kvs[0]?.value ?? own
     }
-    const identity = textFromBytes(value)
-    return {
-      blobs,
-      identity,
-      prefix: fileBlobsPrefix(identity),
-      pairing: blobPairing(store, world, blobs, identity),
-    }
+    return bucketOf(this.#parts, blobs, value)
   }
 
   async #startSession(): Promise<void> {

@@ -30,7 +30,10 @@ export const files = {
   workloads: { files: () => import('./sim/files.ts') },
   metrics: { files: (): ServerModule => import('./server/blob-metrics.ts') },
   http: { files: (): ServerModule => import('./server/http/content-routes.ts') },
-  desk: { pairedBlobs: async (url) => (await import('./adapters/paired-blobs.ts')).openPairedBlobs(url, {}) },
+  desk: {
+    claimBlobs: async (desk): Promise<void> => (await import('./operating/file-desk.ts')).claimBlobs(desk),
+    pairedBlobs: async (url) => (await import('./adapters/paired-blobs.ts')).openPairedBlobs(url, {}),
+  },
   findings: { files: (members) => blockFindings(members) },
   serverChecks: { s3: (): ServerModule => import('./adapters/s3/s3-checks.ts') },
   commandGroups: {

@@ -3,7 +3,8 @@ import { putJson, recordIn } from '../../core/block/key-operations.ts'
 import { diverged } from '../../core/block/pairing.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import type { Log } from '../../core/contracts/log.ts'
-import type { Store } from '../../core/contracts/store.ts'
+import { readSeals, sealedError, serverSeals } from '../../core/contracts/seals.ts'
+import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { writersPrefix } from './topic-keys.ts'
 
@@ -13,18 +14,10 @@ const keyOf = (place: string): string => `${writersPrefix}logs/${encodeURICompon
 export async function ownedLog(store: Store, world: World, log: Log): Promise<Log> {
   if (log.place === undefined || store.incarnation === undefined) return log
   try {
-    const [{ copy }, { kvs }] = await Promise.all([
-      store.incarnation(),
-      store.range({ key: keyOf(log.place) }),
-    ])
-    if (kvs[0] === undefined)
+    if (!(await isAdopted(store, log.place)))
       // A role that only reads must not wait for it.
-      void adoptLog(store, log.place).catch((error: unknown) =>
+      void Promise.all([adoptLog(store, log.place), warnOfOwnTopics(store, world)]).catch((error: unknown) =>
         reportFailure(world, 'could not record which log this store uses', error),
-      )
-    else if (copy !== undefined && recordIn(kvs[0]) !== copy)
-      throw diverged(
-        `the log at ${log.place} belongs to another copy of this store. Give a clone a log of its own. If the original is gone, run \`althing topics adopt\``,
       )
     return log
   } catch (error) {
@@ -35,4 +28,38 @@ export async function ownedLog(store: Store, world: World, log: Log): Promise<Lo
 
 export async function adoptLog(store: Store, place: string): Promise<void> {
   await store.txn({ then: [putJson(keyOf(place), (await store.incarnation?.())?.copy ?? '')] })
+}
+
+/** Rejects with `conflict` if another copy of the store has adopted the log. */
+export async function isAdopted(store: Store, place: string): Promise<boolean> {
+  const [incarnation, { kvs }] = await Promise.all([
+    store.incarnation?.(),
+    store.range({ key: keyOf(place) }),
+  ])
+  if (kvs[0] !== undefined && incarnation?.copy !== undefined && recordIn(kvs[0]) !== incarnation.copy)
+    throw diverged(
+      `the log at ${place} belongs to another copy of this store. Give a clone a log of its own. If the original is gone, run \`althing topics adopt\``,
+    )
+  return kvs[0] !== undefined
+}
+
+/** Once the topics have moved without the store, its positions count in the new log. A reader of the old one would overwrite them. */
+export async function assertNotMoved(store: Store, call: CallOptions): Promise<void> {
+  // Elsewhere, a role may be denied the seal's key, and each denial is audited.
+  if (!serverSeals.has(store)) return
+  const seals = await readSeals(store, call)
+  if (seals.log !== undefined && seals.log !== seals.store) throw sealedError(seals.log)
+}
+
+async function warnOfOwnTopics(store: Store, { logger }: World): Promise<void> {
+  if ((await readSeals(store)).log !== undefined) return
+  const own = await store.openLog?.()
+  const message =
+    "the option log hides this store's own topics; `althing migrate` moves them, unless you already have"
+  try {
+    const topics = (await own?.topics())?.length ?? 0
+    if (topics > 0) logger.log('warn', message, { topics })
+  } finally {
+    await own?.close()
+  }
 }

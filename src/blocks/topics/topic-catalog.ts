@@ -4,9 +4,10 @@ import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { Log, TopicSettings } from '../../core/contracts/log.ts'
 import { checkTopic } from '../../core/contracts/log-arguments.ts'
 import { secondConnectionMs, type SqlQuery } from '../../core/contracts/sql-transaction.ts'
-import type { CallOptions } from '../../core/contracts/store.ts'
+import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import { pause, settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
+import { assertNotMoved } from './log-owner.ts'
 import { sqlLogOf } from './sql-log.ts'
 import { settingsFrom } from './topic-options.ts'
 import type { TopicOptions } from './topic-types.ts'
@@ -21,6 +22,7 @@ const refreshMs = 10_000
 export class TopicCatalog {
   readonly #openLog: (() => Promise<Log>) | undefined
   readonly #world: World
+  readonly #owner: Store | undefined
   readonly #known = new Map<string, TopicSettings>()
   /** SQL transactions share one wait for each new topic. */
   readonly #creations = new Map<string, Promise<void>>()
@@ -30,7 +32,9 @@ export class TopicCatalog {
   /** Only on a shared log. */
   #refreshing: Promise<void> | undefined
 
-  constructor(openLog: (() => Promise<Log>) | undefined, world: World) {
+  /** `owner` is the store, if the log is its own. */
+  constructor(openLog: (() => Promise<Log>) | undefined, world: World, owner?: Store) {
+    this.#owner = owner
     this.#openLog = openLog
     this.#world = world
   }
@@ -63,6 +67,7 @@ export class TopicCatalog {
   /** Fetches a topic's settings, creating it if allowed. Throws `not-found` or `conflict`. */
   async find(name: string, wanted: WantedTopic, call: CallOptions = {}): Promise<TopicSettings> {
     const log = await this.log()
+    if (this.#owner !== undefined) await assertNotMoved(this.#owner, call)
     if (log.shared !== undefined) this.#refreshing ??= detached(() => this.#keepRefreshing())
     const look = async (): Promise<TopicSettings | undefined> =>
       log.shared === undefined

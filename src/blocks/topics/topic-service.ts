@@ -68,7 +68,11 @@ export class TopicService extends Service {
     const { store, world, program = '', openLog = store.openLog?.bind(store) } = options
     this.#program = program
     this.#isOwnLog = options.openLog === undefined
-    this.#catalog = new TopicCatalog(openLog && (async () => ownedLog(store, world, await openLog())), world)
+    this.#catalog = new TopicCatalog(
+      openLog && (async () => ownedLog(store, world, await openLog())),
+      world,
+      this.#isOwnLog ? store : undefined,
+    )
     this.#transactions = new Transactions({
       store,
       world,

@@ -2,6 +2,7 @@ import { prefixRange } from '../../core/base/bytes.ts'
 import { counted } from '../../core/base/counted.ts'
 import type { BlockData } from '../../core/contracts/block-data.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { readSeals } from '../../core/contracts/seals.ts'
 import type { Althing } from '../../blocks/althing.ts'
 import { declared } from '../../blocks/declared.ts'
 import { isKafkaUrl } from '../../engines/open/open-engine.ts'
@@ -35,13 +36,21 @@ export async function migratePart(from: Althing, options: PartOptions): Promise<
   for (const [flag, given] of Object.entries(flags))
     if (given !== undefined && given !== false)
       throw invalidArgument(flag, given, 'omitted when the target is Kafka or S3')
-  await (isKafkaUrl(options.to) ? moveTopics : moveBlobs)(from, options)
+  const part = isKafkaUrl(options.to) ? 'log' : 'blobs'
+  const earlier = (await readSeals(from.raw))[part]
+  if (earlier !== undefined && earlier !== noteOf(part, options.to))
+    throw refusal('conflict', `only an outdated copy is left to move, because ${earlier}`)
+  await (part === 'log' ? moveTopics : moveBlobs)(from, options)
+}
+
+function noteOf(part: 'log' | 'blobs', to: string): string {
+  const what = `this store's ${part === 'log' ? 'topics' : 'files and blobs'} have`
+  return forwardingNote(what, placeName(to), `open the store with the option ${part}`)
 }
 
 /** Without `--seal`, a role that may move the data but not seal it still finishes. */
 function sealing(store: Althing['raw'], part: 'log' | 'blobs', { to, seal }: PartOptions): Sealed {
-  const what = `this store's ${part === 'log' ? 'topics' : 'files and blobs'} have`
-  const note = forwardingNote(what, placeName(to), `open the store with the option ${part}`)
+  const note = noteOf(part, to)
   return async (finish) => {
     let finishing: Promise<void> | undefined
     await sealBefore(store, { [part]: note }, () => (finishing = finish())).catch((error: unknown) => {
@@ -107,6 +116,7 @@ async function moveBlobs({ raw, world }: Althing, options: PartOptions): Promise
       if (mover.isShared) warnUnsealed('another store keeps its files there')
       await (mover.isShared ? verify() : sealing(raw, 'blobs', options)(verify))
       await raw.txn({ then: [{ op: 'delete', ...prefixRange(receiptsPrefix) }] })
+      await declared('desk').claimBlobs({ store: raw, world, openBlobs: to.openBlobs })
       next = 'From now on, open the store with the option blobs.'
     }
     await print(options.json, { blobs, bytes }, `Copied ${counted(blobs, 'blob')}. ${next}\n`)

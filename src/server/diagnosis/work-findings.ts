@@ -4,12 +4,16 @@ import { grouped } from '../../core/base/grouped.ts'
 import { objectFromBytes } from '../../core/base/json-bytes.ts'
 import { failureReportsPrefix } from '../../core/block/failure-reports.ts'
 import type { ReadOptions, Store } from '../../core/contracts/store.ts'
-import { loadBlockMetrics, readGauges, type Scrape } from '../metrics/block-metrics.ts'
+import { type BlockMetrics, loadBlockMetrics, readGauges, type Scrape } from '../metrics/block-metrics.ts'
 import { type Finding, problem, warning } from './finding.ts'
+import { sharedAbortController } from '../../core/base/shared-abort.ts'
+import { asAlthingError } from '../../core/contracts/errors.ts'
+import { untilAborted } from '../../core/contracts/waiting.ts'
 import { untraced } from '../../core/contracts/tracing.ts'
 
 const maxReports = 200
 const maxFindings = 20
+const probeMs = 10_000
 const shownPrograms = 3
 
 const failure = z.object({
@@ -39,14 +43,41 @@ export async function processFindings(store: Store, call: ReadOptions = {}): Pro
 
 /** Dead letters, parked workflows and the like. Costs as much as the blocks' metrics, and skips those that it cannot read. */
 export async function workFindings(parts: Omit<Scrape, 'timeoutMs'>): Promise<Finding[]> {
-  const blocks = (await loadBlockMetrics()).filter(({ findings }) => findings !== undefined)
+  const all = await loadBlockMetrics()
+  const probes = untraced(() => all.map((block) => pairedFindings(block, parts)))
+  const blocks = all.filter(({ findings }) => findings !== undefined)
   const gauges = await untraced(() => readGauges(blocks, { ...parts, timeoutMs: 5_000 }))
-  return blocks.flatMap(({ table, findings }) => {
+  const ofWork = blocks.flatMap(({ table, findings }) => {
     const source = gauges.get(table)
     return source === undefined
       ? []
       : (findings?.(source, parts.world.clock.wallMs()).slice(0, maxFindings) ?? [])
   })
+  return [...(await Promise.all(probes)).flat(), ...ofWork]
+}
+
+async function pairedFindings(
+  { paired }: BlockMetrics,
+  parts: Omit<Scrape, 'timeoutMs'>,
+): Promise<Finding[]> {
+  if (paired === undefined || parts[paired.option === 'log' ? 'openLog' : 'openBlobs'] === undefined)
+    return []
+  const { option } = paired
+  const limit = sharedAbortController()
+  const timer = parts.world.timers.after(probeMs, () => limit.abort())
+  try {
+    await untilAborted(paired.probe(parts, limit.signal), limit.signal)
+    return []
+  } catch (error) {
+    const { code, message, details } = asAlthingError(error)
+    // An operator's login may allow less than the application's, and files work without garbage collection.
+    const isMild = code === 'permission-denied' || (option === 'blobs' && details?.['reason'] === 'diverged')
+    const text = `the store's ${option}: ${limit.signal.aborted ? `no answer within ${probeMs} ms` : message}`
+    const advice = `check that server, and the option ${option} or ALTHING_${option.toUpperCase()}_URL`
+    return [(isMild ? warning : problem)('store', text, advice, { subject: option })]
+  } finally {
+    timer.cancel()
+  }
 }
 
 /** The leader looks regularly, for its alerts. Other nodes look only when asked. */

@@ -13,6 +13,7 @@ export interface Scrape {
   readonly node?: ClusterNode
   /** Where topics are kept. Default: in the store's own log. */
   readonly openLog?: Store['openLog']
+  readonly openBlobs?: Store['openBlobs']
   readonly openHome?: OpenHome | undefined
   /** With the permissions of the node. */
   readonly store: Store
@@ -34,6 +35,11 @@ export interface BlockMetrics<Source = unknown> {
   readonly table: MetricTable<NoInfer<Source>>
   /** The work that needs an operator, for `doctor` and the console. */
   readonly findings?: (source: NoInfer<Source>, nowMs: number) => Finding[]
+  /** A separate server that holds the block's data. `probe` writes nothing, and rejects if the store cannot use it. */
+  readonly paired?: {
+    readonly option: 'log' | 'blobs'
+    probe(parts: Omit<Scrape, 'timeoutMs'>, signal: AbortSignal): Promise<void>
+  }
 }
 
 /** The source of each table in one scrape. */

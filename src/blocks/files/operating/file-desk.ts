@@ -4,9 +4,13 @@ import type { BlockAdmin } from '../../../core/contracts/block-admin.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { Desk } from '../../../core/block/operation.ts'
 import { blobPairing } from '../blob-pairing.ts'
+import { type Bucket, bucketOf } from '../blob-space.ts'
+import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { fileKeys } from '../file-keys.ts'
 import { FileService } from '../file-service.ts'
 import type { EntryInfo, FileCallOptions } from '../file-types.ts'
+
+type BlobDesk = Pick<Desk, 'store' | 'world' | 'openBlobs'>
 
 /** A desk whose place keeps a service for each caller. Only a service that lives on packs the writes of several calls, and gives space back. */
 export interface FileDesk extends Desk {
@@ -26,7 +30,7 @@ export async function withFiles<T>(desk: FileDesk, work: (files: FileService) =>
 
 /** `work` gets `undefined` where the store keeps no blobs, and no other place was named. */
 export async function withBlobs<T>(
-  { store, openBlobs }: Desk,
+  { store, openBlobs }: BlobDesk,
   work: (blobs: Blobs | undefined) => Promise<T>,
 ): Promise<T> {
   const blobs = await (openBlobs?.() ?? store.openBlobs?.())
@@ -35,6 +39,24 @@ export async function withBlobs<T>(
   } finally {
     await blobs?.close()
   }
+}
+
+/** Skips `work` if the store has never had files. */
+export function withBucket(
+  desk: BlobDesk,
+  work: (bucket: Bucket) => Promise<void> | undefined,
+): Promise<void> {
+  return withBlobs(desk, async (blobs) => {
+    const [identity] = (await desk.store.range({ key: fileKeys.identity })).kvs
+    if (blobs !== undefined && identity !== undefined) await work(bucketOf(desk, blobs, identity.value))
+  })
+}
+
+/** Unlike `adoptBlobs`, it takes nothing from another store. */
+export async function claimBlobs(desk: BlobDesk): Promise<void> {
+  await withBucket(desk, ({ pairing }) => pairing?.renew()).catch((error: unknown) =>
+    reportFailure(desk.world, 'could not confirm that the blobs belong to this store', error),
+  )
 }
 
 export function adoptBlobs(desk: Desk): Promise<void> {

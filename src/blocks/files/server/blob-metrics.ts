@@ -2,6 +2,8 @@ import type { BlobGauges } from '../../../cluster/operating/operations-status.ts
 import type { BlockNodeStatus } from '../../../core/contracts/block-admin.ts'
 import type { MetricTable, Series } from '../../../core/metrics/metric-table.ts'
 import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
+import { withBucket } from '../operating/file-desk.ts'
+import { assertRightBlobs } from '../wrong-blobs.ts'
 
 interface Source {
   readonly blobs?: BlobGauges | undefined
@@ -69,6 +71,14 @@ export const plugin = blockMetrics<Source>({
   isOfEveryNode: true,
   read: async ({ node }) => ({ blobs: node?.blobGauges }),
   table: blobMetrics,
+  paired: {
+    option: 'blobs',
+    probe: (parts, signal) =>
+      withBucket(parts, async (bucket) => {
+        await assertRightBlobs(parts.store, bucket, signal)
+        await bucket.pairing?.check()
+      }),
+  },
 })
 
 function ofCluster(

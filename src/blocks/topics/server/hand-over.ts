@@ -12,8 +12,10 @@ import {
   type TopicSettings,
 } from '../../../core/contracts/log.ts'
 import { checkTopic, recordBytes } from '../../../core/contracts/log-arguments.ts'
+import { readSeals } from '../../../core/contracts/seals.ts'
 import type { KeyValue, Store } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
+import { adoptLog } from '../log-owner.ts'
 import { resolveOpenTransactions, sweepDecisions } from '../open-transactions.ts'
 import { allPartitions } from '../positions.ts'
 import { groupsPrefix, type OffsetRecord, topicPrefix } from '../topic-keys.ts'
@@ -55,20 +57,41 @@ export async function checkHandOver(
   if (from.capabilities.transactions === 'markers' && to.capabilities.transactions !== 'markers')
     lost.push('one transaction can no longer both publish messages and write to the store')
   if (sqlLogOf(from) !== undefined) lost.push('messages and events can no longer join your SQL transactions')
+  const isRepeated = (await readSeals(parts.store)).log !== undefined
   for (const topic of topics) {
     checkTopic(topic, to.capabilities)
     const found = taken.find(({ name }) => name === topic.name)
+    if (isRepeated && found !== undefined) await assertOnlyCopies(parts, topic, found)
     const misfit = found && (await misfitOf(parts, topic, found))
     if (misfit !== undefined && !parts.replace)
       throw refusal(
         'conflict',
-        `the target already has a topic ${topic.name}, ${misfit}: remove it, or overwrite it with --replace`,
+        `the target already has a topic ${topic.name}, ${misfit}: remove it, or overwrite it with --replace, which deletes its messages`,
       )
     if (found !== undefined && misfit === undefined && keepsLess(found, topic))
       lost.push(`the prepared topic ${topic.name} has a shorter retention`)
     await groupKeysOf(parts.store, topic.name)
   }
   return lost
+}
+
+/** After a cut-over, messages that outnumber the old log's exist only in the new one. */
+async function assertOnlyCopies(
+  { from, to }: HandOverParts,
+  topic: TopicSettings,
+  found: TopicSettings,
+): Promise<void> {
+  for (const partition of allPartitions(found)) {
+    const of = { topic: topic.name, partition }
+    let surplus = (await to.state(of, call)).highWatermark
+    if (partition < topic.partitions)
+      for await (const records of pagesOf(from, of, await from.state(of, call))) surplus -= records.length
+    if (surplus > 0)
+      throw refusal(
+        'conflict',
+        `the topics have already moved, and moving ${topic.name} again would delete its newer messages. Open the store with the option log`,
+      )
+  }
 }
 
 /** Why a topic that the target already has cannot be used as it is. */
@@ -127,6 +150,8 @@ export async function handOver(
     }
   }
   await sealed(() => moveOffsets(parts, topics, copies))
+  // Otherwise a clone from a dump taken now would pass for the log's first user.
+  if (to.place !== undefined) await adoptLog(store, to.place)
   return copies.reduce((sum, { count }) => sum + count, 0)
 }
 
@@ -172,12 +197,7 @@ async function copyPartition(
   const { start, highWatermark: end } = await from.state(of, call)
   const id = randomId(world, 12)
   let count = 0
-  for (let offset = start; offset < end; ) {
-    const { records, next } = await from.read(of, { offset }, call).catch((error: unknown) => {
-      if (!isAlthingError(error, 'compacted')) throw error
-      return { records: [], next: error.details?.['start'] as number }
-    })
-    if (next === offset) throw inUse(of.topic)
+  for await (const records of pagesOf(from, of, { start, highWatermark: end })) {
     for (const batch of batchesOf(records)) {
       const stored = await to.append(
         of,
@@ -189,9 +209,24 @@ async function copyPartition(
     }
     for (const group of groups)
       group.offset += records.filter((record) => record.offset < group.former).length
-    offset = next
   }
   return { of, end, count, groups }
+}
+
+async function* pagesOf(
+  from: Log,
+  of: Partition,
+  { start, highWatermark: end }: Record<'start' | 'highWatermark', number>,
+) {
+  for (let offset = start; offset < end; ) {
+    const { records, next } = await from.read(of, { offset }, call).catch((error: unknown) => {
+      if (!isAlthingError(error, 'compacted')) throw error
+      return { records: [], next: error.details?.['start'] as number }
+    })
+    if (next === offset) throw inUse(of.topic)
+    yield records
+    offset = next
+  }
 }
 
 function* batchesOf(records: readonly NewRecord[]): Generator<readonly NewRecord[]> {

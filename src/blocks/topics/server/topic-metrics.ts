@@ -1,6 +1,7 @@
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { seconds, byName, type Series } from '../../../core/metrics/metric-table.ts'
 import { blockMetrics, type Scrape } from '../../../server/metrics/block-metrics.ts'
+import { isAdopted } from '../log-owner.ts'
 import { reportTopics } from '../operating/topic-report.ts'
 import { topicsPrefix } from './log/topic-catalog.ts'
 import { stuck } from '../../../server/diagnosis/finding.ts'
@@ -13,6 +14,18 @@ const stalledMs = 300_000
 export const plugin = blockMetrics({
   prefix: topicsPrefix,
   read: readTopics,
+  paired: {
+    option: 'log',
+    async probe({ store, openLog }, signal) {
+      const log = await openLog?.()
+      try {
+        await log?.topics({ signal })
+      } finally {
+        await log?.close()
+      }
+      if (log?.place !== undefined) await isAdopted(store, log.place)
+    },
+  },
   findings: (topics, nowMs) =>
     topics.flatMap(({ name: topic, groups }) =>
       groups.flatMap(({ name, lag, members, unreadSinceMs = nowMs }) => {
