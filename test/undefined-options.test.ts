@@ -310,11 +310,13 @@ describe('an option that is `undefined` counts as not given, by', () => {
     const connection = 'memory:'
     // It is opened when it is used, and this one is not.
     await new Queue('unused', { connection: none('ConnectionOptions') }).close()
+    await new Queue('unused', { ...none('QueueBaseOptions'), connection: none('RedisOptions') }).close()
     const defaultJobOptions = none('DefaultJobOptions')
     await using queue = new Queue('a', { ...none('QueueOptions'), connection, defaultJobOptions })
     await using events = new QueueEvents('a', { connection, ...none('QueueEventsOptions') })
     await using worker = new Worker<number>('a', async ({ data }) => data + 1, {
       ...none('WorkerOptions'),
+      settings: none('AdvancedOptions'),
       connection,
     })
     const backoff = { type: 'fixed', ...none('BackoffOptions') } as const
@@ -322,6 +324,14 @@ describe('an option that is `undefined` counts as not given, by', () => {
     const job = await queue.add('n', 1, { ...none('JobsOptions'), backoff, deduplication })
     expect(await job.waitUntilFinished(events)).toBe(2)
     await queue.upsertJobScheduler('s', { ...none('RepeatOptions'), pattern: '0 3 * * *' })
+    await queue.upsertJobScheduler(
+      't',
+      { pattern: '0 4 * * *' },
+      { opts: none('JobSchedulerTemplateOptions') },
+    )
+    await queue.addBulk([
+      { name: 'n', data: 1, opts: { ...none('BaseJobOptions'), ...none('BulkJobOptions') } },
+    ])
     expect(worker.isRunning()).toBe(true)
   })
 

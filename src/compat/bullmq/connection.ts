@@ -18,6 +18,8 @@ export interface RedisAddress {
   readonly tls?: object
   /** Accepted for compatibility with BullMQ. Althing applies its own retry policy. */
   readonly maxRetriesPerRequest?: null
+  /** Accepted for compatibility with BullMQ. It has no effect. */
+  readonly retryStrategy?: (times: number) => unknown
 }
 
 /** An ioredis client. Althing reads its address, and opens its own connection. */

@@ -26,9 +26,21 @@ export {
   PRIORITY_LIMIT,
 } from './job-options.ts'
 export { Queue, type QueueOptions } from './queue.ts'
+export type { QueueBaseOptions } from './queue-base.ts'
 export { QueueEvents, type QueueEventsOptions, QueueEventsProducer } from './queue-events.ts'
 export { getNextMillis, type RepeatOptions, type RepeatStrategy } from './repeat-times.ts'
 export type { SandboxedJob } from './sandbox/sandbox-pool.ts'
 export type { Telemetry } from './telemetry.ts'
+export type {
+  AdvancedOptions,
+  BaseJobOptions,
+  BulkJobOptions,
+  FinishedStatus,
+  FlowChildJob,
+  JobSchedulerTemplateOptions,
+  MinimalJob,
+  RateLimiterOptions,
+  RedisOptions,
+} from './type-names.ts'
 export { type Processor, Worker } from './worker.ts'
 export type { WorkerOptions } from './worker-options.ts'

@@ -21,6 +21,10 @@ export interface QueueBaseOptions {
   readonly prefix?: string
   /** A BullMQ telemetry provider that receives spans and metrics. Default: none. */
   readonly telemetry?: Telemetry
+  /** Accepted for compatibility with BullMQ. It has no effect. */
+  readonly skipVersionCheck?: boolean
+  /** Accepted for compatibility with BullMQ. It has no effect. */
+  readonly skipWaitingForReady?: boolean
 }
 
 const commonOptions = [

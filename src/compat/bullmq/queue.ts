@@ -36,6 +36,10 @@ export interface QueueOptions extends QueueBaseOptions {
   readonly defaultJobOptions?: DefaultJobOptions
   /** Advanced settings. `repeatStrategy` computes when a job scheduler's next job runs. */
   readonly settings?: { readonly repeatStrategy?: RepeatStrategy }
+  /** Accepted for compatibility with BullMQ. It has no effect. */
+  readonly streams?: object
+  /** Accepted for compatibility with BullMQ. It has no effect. */
+  readonly skipMetasUpdate?: boolean
 }
 
 /** The release whose interface this layer follows. Bull Board recognises a queue by it. */
