@@ -3,6 +3,7 @@ export interface FakeClock {
   hrtime(): [number, number]
   setTimeout(callback: () => void, delayMs: number): unknown
   tickAsync: (ms: number) => Promise<number>
+  setSystemTime: (time?: number | Date) => void
   clearTimeout(timer: unknown): void
   readonly _setTimeout?: typeof setTimeout
   readonly _setImmediate?: typeof setImmediate
@@ -30,5 +31,13 @@ export function afterEachAdvance(clock: FakeClock, settle: () => void): void {
     settle()
     await new Promise<void>(realImmediate)
     return nowMs
+  }
+}
+
+export function afterEachWallStep(clock: FakeClock, stepped: () => void): void {
+  const step = clock.setSystemTime.bind(clock)
+  clock.setSystemTime = (time) => {
+    step(time)
+    stepped()
   }
 }

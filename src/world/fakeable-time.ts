@@ -1,7 +1,13 @@
 import { captureContext, detached } from '../core/base/async-context.ts'
-import type { Clock, Timer, Timers } from '../core/contracts/world.ts'
+import type { Clock, Timer, Timers, World } from '../core/contracts/world.ts'
 import { NodeClock } from './clock.ts'
-import { afterEachAdvance, type FakeClock, fakeClock, realImmediate } from './fake-clock.ts'
+import {
+  afterEachAdvance,
+  afterEachWallStep,
+  type FakeClock,
+  fakeClock,
+  realImmediate,
+} from './fake-clock.ts'
 import { PendingTimer } from './pending-timer.ts'
 import { NodeTimers } from './timers.ts'
 
@@ -15,13 +21,19 @@ const upkeepSlack = { share: 0.25, maxMs: 31 * 86_400_000 }
 const maxSteps = 10_000
 const maxAlarmMs = 2 ** 31 - 1
 
+/** Without `keepAlive`, only awaited timers keep the process alive. */
+export function withFakeableTime(world: World, keepAlive = false): World {
+  const time = new FakeableTime(keepAlive)
+  return { ...world, clock: time, timers: time }
+}
+
 /**
  * The time of a `memory:` store: real, or a test's fake clock while one is installed. Timers carry over between the
  * two. A fake clock waits one turn of the event loop after each timer, so all work that follows runs within that turn.
  */
-export class FakeableTime extends NodeClock implements Clock, Timers {
+class FakeableTime extends NodeClock implements Clock, Timers {
   readonly advanceListeners = new Set<() => void>()
-  readonly #real = new NodeTimers(this, false)
+  readonly #real: NodeTimers
   readonly #waits = new PendingTimer()
   readonly #immediates: (() => void)[] = []
   #fake: FakeClock | undefined
@@ -33,6 +45,13 @@ export class FakeableTime extends NodeClock implements Clock, Timers {
   #steps = 0
   #isWatching = false
   #runners = 0
+  /** The wall time to report while `Date` stays frozen at `atMs`. */
+  #frozen: { readonly atMs: number; readonly wallMs: number } | undefined
+
+  constructor(keepAlive: boolean) {
+    super()
+    this.#real = new NodeTimers(this, keepAlive)
+  }
 
   get isFake(): boolean {
     const fake = fakeClock()
@@ -51,6 +70,20 @@ export class FakeableTime extends NodeClock implements Clock, Timers {
       this.#wake()
     }
     return this.#nowMs
+  }
+
+  override wallMs(): number {
+    const nowMs = super.wallMs()
+    if (this.#frozen?.atMs !== nowMs) this.#frozen = undefined
+    return this.#frozen?.wallMs ?? nowMs
+  }
+
+  reach(dueMs: number): void {
+    if (this.isFake || Date.now.toString().includes('[native code]')) return
+    const atMs = super.wallMs()
+    this.#real.after(dueMs - this.wallMs(), () => {
+      if (super.wallMs() === atMs) this.#frozen = { atMs, wallMs: Math.max(this.wallMs(), Math.ceil(dueMs)) }
+    })
   }
 
   after(delayMs: number, callback: () => void, isAwaited?: boolean, slackMs = 0): Timer {
@@ -104,11 +137,7 @@ export class FakeableTime extends NodeClock implements Clock, Timers {
   #switchTo(fake: FakeClock | undefined): void {
     this.#fake = fake
     this.#alarm = undefined
-    if (fake !== undefined)
-      afterEachAdvance(fake, () => {
-        this.#advanceStartMs = this.monotonicMs()
-        this.#wake()
-      })
+    if (fake !== undefined) this.#follow(fake)
     this.#advanceStartMs = this.#nowMs = Math.ceil(this.#nowMs)
     this.#offsetMs = this.#nowMs - (fake === undefined ? super.monotonicMs() : 0)
     const nowMs = this.monotonicMs()
@@ -117,6 +146,19 @@ export class FakeableTime extends NodeClock implements Clock, Timers {
       detached(() => this.#arm(wait, Math.max(0, dueMs - nowMs)))
       wait.dueMs = dueMs
     }
+  }
+
+  #follow(fake: FakeClock): void {
+    afterEachAdvance(fake, () => {
+      this.#advanceStartMs = this.monotonicMs()
+      this.#wake()
+    })
+    // A poll that waits for a known time must work out again how far away that is.
+    afterEachWallStep(fake, () => {
+      for (const wait of this.#waits)
+        if (wait.slackMs > 0 && wait.slackMs < Infinity) wait.dueMs = this.#nowMs
+      this.#wake()
+    })
   }
 
   #fakeMs(): number {

@@ -1,7 +1,9 @@
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import type { Saga } from '../../src/blocks/workflows/saga.ts'
 import { Queue, Worker } from '../../src/compat/bullmq/index.ts'
 import { isModuleLoading } from '../../src/core/base/late-module.ts'
 import { type Althing, open } from '../../src/index.ts'
+import { replaySaga, testSaga } from '../../src/testing/sagas/index.ts'
 import { realImmediate } from '../../src/world/fake-clock.ts'
 import { clockCases, clockStart, runClockCase } from './clock-cases.ts'
 
@@ -117,4 +119,61 @@ test('a revoked lease is still lost', async () => {
   for (const { lease } of await raw.leases()) await raw.revokeLease(lease)
   await advance(day)
   expect(lock.lost.aborted).toBe(true)
+})
+
+test('work that waits for a time of day follows setSystemTime', async () => {
+  const { actors, cron, queues } = await faked()
+  const at = new Date('2030-02-02')
+  const lateMs: Record<string, number> = {}
+  const ran = (name: string): void => void (lateMs[name] = Date.now() - at.getTime())
+  const users = actors.open('users', {
+    state: {},
+    methods: { plan: (self) => self.timers.set('ring', { at }), ring: () => ran('timer') },
+  })
+  await users.host()
+  await users.call('ada', 'plan')
+  const mails = queues.open<string>('mails')
+  mails.process(({ data }) => ran(data))
+  await mails.add('job', { at })
+  await mails.repeat('yearly', 'repeat', { cron: '0 0 2 2 *' })
+  await cron.schedule({ name: 'yearly', schedule: '0 0 2 2 *', run: () => ran('cron') })
+  await advance(0)
+  vi.setSystemTime(at.getTime() - 100)
+  await advance(200)
+  expect(lateMs).toEqual({ timer: 0, job: 0, repeat: 0, cron: 0 })
+})
+
+test('a step is retried while only Date is frozen', async () => {
+  vi.setSystemTime(clockStart)
+  const { workflows } = await opened()
+  const declined = new Error('declined')
+  const charge = vi
+    .fn(async () => 'paid')
+    .mockRejectedValueOnce(declined)
+    .mockRejectedValueOnce(declined)
+  const bill = workflows.saga('bill', async (saga) => [saga.now(), await saga.step('charge', charge)])
+  expect(await bill.run(1)).toEqual([clockStart.getTime(), 'paid'])
+})
+
+test('testSaga and replaySaga work under fake timers, and keep dates', async () => {
+  vi.useFakeTimers({ now: clockStart })
+  using warn = vi.spyOn(process, 'emitWarning')
+  const endsAt = new Date('2030-01-15')
+  const trial = async (saga: Saga, start: Date): Promise<Date> => {
+    const endMs = start.getTime() + 14 * day
+    const end = await saga.step('plan', () => new Date(endMs))
+    await saga.sleep('trial', end.getTime() - saga.now())
+    return new Date(saga.now())
+  }
+  await testSaga(
+    async ({ althing }) => {
+      const trials = althing.workflows.saga('trial', trial)
+      expect(await trials.run(clockStart, { id: 'ada' })).toEqual(endsAt)
+      const history = await trials.history('ada')
+      await replaySaga(trial, history)
+      await replaySaga(trial, JSON.parse(JSON.stringify(history)))
+    },
+    { keepDates: true, crashes: true },
+  )
+  expect(warn).not.toHaveBeenCalled()
 })

@@ -96,7 +96,7 @@ async function settle({ world, name, run, levelOf }: PerformOptions, handle: Cro
       logUserError(
         world,
         handle.signal.aborted ? 'warn' : levelOf(wishOf(error)),
-        'a cron handler threw; the run is recorded as failed, and the schedule continues',
+        'a cron handler threw; this attempt has failed, and the schedule continues',
         error,
         {
           name,

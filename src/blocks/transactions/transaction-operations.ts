@@ -102,6 +102,7 @@ const history = z
       startMs: z.number(),
       checkedFrom: whole,
       isFinal: z.boolean(),
+      dated: z.record(z.string(), z.string()).optional(),
       draws: z.record(z.string(), z.any()).optional(),
     }),
   })

@@ -60,8 +60,10 @@ export class Activity {
     const isOpen = (): boolean => work.state === 'open'
     const mayStart = (): boolean => work !== step || execution.goesOn()
     while (isOpen()) {
-      if ((work.dueMs ?? 0) > world.clock.wallMs())
+      if (work.dueMs !== undefined && work.dueMs > world.clock.wallMs()) {
+        world.clock.reach?.(work.dueMs)
         await new Promise<void>((resolve) => (this.stop = scheduler.wait(work.dueMs, resolve)))
+      }
       if (!isOpen()) return
       if (!mayStart() || execution.yields()) await scheduler.halt()
       const withdraw = lifecycle.startAttempt(step, work, this.#options.isAtomic)

@@ -4,6 +4,9 @@ import { type Attempts, placeOf, type SagaRecord, type StepRecord, stepNonceOf }
 import { valueIn } from './values.ts'
 import { type SagaStatus, statusOf, type StepStatus } from './saga-status.ts'
 
+/** How a `Date` ends in the `dated` dialect of JSON. */
+const dateEnd = 'Z"\t'
+
 /** One step, wait or child in a saga's history. */
 export interface StepHistory extends StepStatus {
   readonly kind: StepRecord['kind']
@@ -50,6 +53,8 @@ export interface SagaHistory extends Omit<SagaStatus, 'steps'> {
     readonly checkedFrom: number
     readonly isFinal: boolean
     readonly draws?: Readonly<Record<string, Pick<StepRecord, 'draws' | 'drawn'>>>
+    /** The stored text of the input and step results that hold dates, which a history saved as JSON would lose. */
+    readonly dated?: Readonly<Record<string, string>>
   }
 }
 
@@ -73,22 +78,30 @@ export function historyOf(path: string, record: SagaRecord): SagaHistory {
       checkedFrom,
       isFinal: record.isFinal === true || record.finalAt !== undefined,
       draws: Object.fromEntries(drawing.map(({ index, draws, drawn }) => [index, { draws, drawn }])),
+      ...datedValues(record),
     },
   }
+}
+
+function datedValues({ input, steps }: SagaRecord): Pick<SagaHistory['replay'], 'dated'> {
+  const dated: Record<string, string> = {}
+  for (const [place, text] of [['input', input] as const, ...steps.map(({ result }) => result).entries()])
+    if (text?.includes(dateEnd)) dated[place] = text
+  return Object.keys(dated).length === 0 ? {} : { dated }
 }
 
 /** A running saga with these steps. Throws `invalid-argument`. */
 export function recordOf(history: SagaHistory): SagaRecord {
   if (!Array.isArray(history?.steps) || typeof history.replay?.seed !== 'string')
     throw invalidArgument('history', typeof history, "the result of a saga's history(id)")
-  const { seed, startMs, checkedFrom, isFinal, draws } = history.replay
+  const { seed, startMs, checkedFrom, isFinal, draws, dated } = history.replay
   const steps = history.steps.map((step: StepHistory, index): StepRecord => {
     const { name, kind, atMs, endMs, order, outcome, attempts } = step
     const state: Attempts['state'] = outcome === 'lost' ? 'failed' : (outcome ?? 'open')
     const ending = {
       state,
       isLost: outcome === 'lost',
-      result: jsonText({ keepDates: true }, 'result', step.result, Infinity),
+      result: dated?.[index] ?? jsonText({ keepDates: true }, 'result', step.result, Infinity),
       error: step.failure,
       cause: step.cause,
     }
@@ -104,7 +117,7 @@ export function recordOf(history: SagaHistory): SagaRecord {
     checkedFrom,
     steps,
     isFinal,
-    input: jsonText({ keepDates: true }, 'input', history.input, Infinity),
+    input: dated?.['input'] ?? jsonText({ keepDates: true }, 'input', history.input, Infinity),
     patches: history.patches.map((name) => [name, 0]),
   }
 }

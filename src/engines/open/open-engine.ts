@@ -1,7 +1,7 @@
 import { isAbsolute, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { applicationLogger, type ApplicationLogger } from '../../world/application-logger.ts'
-import { FakeableTime } from '../../world/fakeable-time.ts'
+import { withFakeableTime } from '../../world/fakeable-time.ts'
 import { withCompatibility } from '../../core/contracts/compatibility.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { errorText } from '../../core/base/error-text.ts'
@@ -226,12 +226,6 @@ export function localPlaceOf(
   // A simulated disk has no place outside its data folder.
   const isOutside = world.isSimulated === true && /^(?!\.\/)|\.\./.test(folder)
   return { world, directory: join(isOutside ? `_${encodeURIComponent(folder)}` : folder, 'store') }
-}
-
-/** Its timers do not keep the process alive: a lease or a watch is of no use without the process. */
-function withFakeableTime(world: World): World {
-  const time = new FakeableTime()
-  return { ...world, clock: time, timers: time }
 }
 
 async function openLocal(url: string, options: EngineOptions, adapters: EngineAdapters): Promise<Engine> {

@@ -6,6 +6,7 @@ import { pathOf } from '../../blocks/workflows/saga-record.ts'
 import { type SagaDefinition, SagaRun } from '../../blocks/workflows/saga-run.ts'
 import { recordOf, type SagaHistory } from '../../blocks/workflows/timeline.ts'
 import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
+import { withFakeableTime } from '../../world/fakeable-time.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 
 const shownMax = 10
@@ -20,8 +21,10 @@ export async function replaySaga<Input>(
   histories: SagaHistory | readonly SagaHistory[],
 ): Promise<void> {
   if (typeof body !== 'function') throw invalidArgument('body', body, 'the function of a saga')
-  // A dry run neither reads nor writes.
-  const parts = { world: createNodeWorld({ dataFolder: '.' }) } as SagaParts
+  // A dry run neither reads nor writes, so it has no reason to warn about dates.
+  const parts = {
+    world: withFakeableTime({ ...createNodeWorld({ dataFolder: '.' }), keepDates: true }, true),
+  } as SagaParts
   const definition = { body: body as SagaDefinition['body'], parkAfter: 1, isChecked: true }
   const all = [histories].flat()
   const problems: string[] = []

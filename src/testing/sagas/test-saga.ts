@@ -1,12 +1,14 @@
 import { Althing } from '../../blocks/althing.ts'
 import { openLocalStore } from '../../blocks/open-stores.ts'
 import { TransactionService } from '../../blocks/transactions/transaction-service.ts'
+import { createDeferred } from '../../core/base/deferred.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { keepingAlive } from '../../core/contracts/waiting.ts'
+import { withFakeableTime } from '../../world/fakeable-time.ts'
 import { NodeLogger } from '../../world/logger.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 import { type Crash, inTest, SkippingJobs } from './skipping-jobs.ts'
@@ -28,6 +30,8 @@ export interface SagaTest {
 export interface SagaTestOptions {
   /** Runs the test twice more for each commit of the worker: with a crash just before it, and just after it. Default false. */
   readonly crashes?: boolean
+  /** Keeps each `Date` a `Date`, like the same option of `open`. Default false. */
+  readonly keepDates?: boolean
 }
 
 /**
@@ -39,20 +43,27 @@ export async function testSaga(
   options: SagaTestOptions = {},
 ): Promise<void> {
   if (typeof test !== 'function') throw invalidArgument('test', test, 'an async function')
-  assertKnownOptions(options, ['crashes'])
-  const { crashes = false } = options
+  assertKnownOptions(options, ['crashes', 'keepDates'])
+  const { crashes = false, keepDates = false } = options
   if (typeof crashes !== 'boolean') throw invalidArgument('crashes', crashes, 'true or false')
-  const commits = await runOnce(test, undefined)
+  if (typeof keepDates !== 'boolean') throw invalidArgument('keepDates', keepDates, 'true or false')
+  const commits = await runOnce(test, keepDates)
   if (!crashes) return
   for (let commit = 1; commit <= commits; commit++)
-    for (const when of ['before', 'after'] as const) await runOnce(test, { commit, when })
+    for (const when of ['before', 'after'] as const) await runOnce(test, keepDates, { commit, when })
 }
 
 /** Resolves with the number of commits. */
-async function runOnce(test: (context: SagaTest) => unknown, crash: Crash | undefined): Promise<number> {
+async function runOnce(
+  test: (context: SagaTest) => unknown,
+  keepDates: boolean,
+  crash?: Crash,
+): Promise<number> {
   // The runs with a crash would only repeat the lines of the first.
   const logger = crash === undefined ? new NodeLogger('error') : { log: () => {} }
-  const real = createNodeWorld({ dataFolder: '.', logger })
+  const real = withFakeableTime({ ...createNodeWorld({ dataFolder: '.', logger }), keepDates }, true)
+  const ended = createDeferred<void>()
+  real.clock.runDuring?.(ended.promise)
   const jobs = new SkippingJobs(await openLocalStore({ world: real }), real, crash)
   const { store, world } = jobs
   const althing = new Althing(store, world, { accept: ['durable'] })
@@ -70,5 +81,6 @@ async function runOnce(test: (context: SagaTest) => unknown, crash: Crash | unde
   } finally {
     await transactions.close()
     await althing.close()
+    ended.resolve()
   }
 }
