@@ -25,7 +25,12 @@ export interface WorkerOptions extends QueueBaseOptions, SandboxSettings {
    * Advanced settings. `backoffStrategy` computes the delay for custom backoff types, and `repeatStrategy`
    * computes when a job scheduler's next job runs.
    */
-  readonly settings?: { readonly backoffStrategy?: BackoffStrategy; readonly repeatStrategy?: RepeatStrategy }
+  readonly settings?: {
+    /** Computes the delay for custom backoff types. */
+    readonly backoffStrategy?: BackoffStrategy
+    /** Computes when a job scheduler's next job runs. */
+    readonly repeatStrategy?: RepeatStrategy
+  }
   /** How many minutes `queue.getMetrics()` covers. */
   readonly metrics?: { readonly maxDataPoints?: number }
   /**
