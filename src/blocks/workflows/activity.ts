@@ -1,5 +1,6 @@
 import { type BackoffRange, backoffMs } from '../../core/base/backoff.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { stepOrigin, type WithStepOrigin } from '../../core/block/step-origin.ts'
 import { warnOnce } from '../../core/contracts/known-options.ts'
 import { traceOperation } from '../../core/contracts/tracing.ts'
 import { pause } from '../../core/contracts/waiting.ts'
@@ -11,7 +12,15 @@ import { isLimitError, limitError, textWithin } from './bugs.ts'
 import type { Execution } from './execution.ts'
 import { type AttemptFailure, resultsTooLarge } from './lifecycle.ts'
 import type { RunningStep } from './saga.ts'
-import { type Attempts, isCommit, keys, sagaKeeps, type StepRecord, stepKeyOf } from './saga-record.ts'
+import {
+  type Attempts,
+  isCommit,
+  keys,
+  sagaKeeps,
+  type StepRecord,
+  originOf,
+  stepKeyOf,
+} from './saga-record.ts'
 import { payloadBytesMax, valueBytesMax, valueIn } from './values.ts'
 import { storedError } from './stored-error.ts'
 
@@ -187,7 +196,7 @@ export class Activity {
     }
   }
 
-  #contextOf(attempt: Attempt): RunningStep {
+  #contextOf(attempt: Attempt): RunningStep & WithStepOrigin {
     const [execution, step, work] = [this.#execution, this.#step, this.#work]
     const { record, journal, lifecycle } = execution
     return {
@@ -195,6 +204,7 @@ export class Activity {
       attempt: work.attempts,
       token: journal.job.fence.token,
       progress: valueIn(work.progress),
+      [stepOrigin]: () => originOf(record, step),
       heartbeat(progress) {
         if (attempt.isOver) return
         const textOf = sagaKeeps(record, 'saga-limits') ? jsonText : textWithin

@@ -1,3 +1,4 @@
+import type { StepOrigin } from '../../core/block/step-origin.ts'
 import { type Difference, expectsOlder } from '../../core/contracts/compatibility.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
@@ -284,6 +285,21 @@ export function hasEnded({ state }: SagaRecord): boolean {
 }
 
 /** It names the run, and stays when the compensations get their own. */
+export function originOf(record: SagaRecord, step: StepRecord): StepOrigin {
+  const workflow = (record.seed ?? stepNonceOf(record)).slice(0, 12)
+  const tagOf = (each: StepRecord): string =>
+    `${workflow}.${each.index}.${stepKeyOf(record, each).slice(0, 12)}`
+  return {
+    startedMs: record.atMs,
+    tag: tagOf(step),
+    isForgotten(tag) {
+      const [owner, index] = tag.split('.')
+      const current = record.steps[Number(index)]
+      return owner === workflow && (current === undefined || tagOf(current) !== tag)
+    },
+  }
+}
+
 export function stepNonceOf({ stepNonce, nonce }: SagaRecord): string {
   return stepNonce ?? nonce
 }

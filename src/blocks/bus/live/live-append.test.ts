@@ -142,7 +142,7 @@ test('continues a stored stream with parts and a large chunk', async () => {
     const id = '0123456789abcdef'
     const parts = [
       { name: 'ypeBEsobvcr6wjGz', run: '1', token: 0, start: 0 },
-      { name: '', run: '', token: 0, start: 1 },
+      { name: '', run: '', step: '0123456789ab.1.0123456789ab', token: 0, start: 1 },
       { name: '', run: '', token: 0, start: 2 },
     ]
     const sample = {
@@ -222,5 +222,88 @@ test('a restarted workflow reopens the stream that its rollback ended', async ()
     await turn.restart('1')
     await turn.result('1')
     expect(await chunksOf(live)).toEqual(['run 2'])
+  })
+})
+
+test.each(['running', 'completed'])(
+  'a restart of a %s workflow replaces the parts from its step on',
+  async (state) => {
+    await simulate(async ({ store, world }) => {
+      await using althing = new Althing(store, world)
+      const live = althing.bus.live('a')
+      const steps: LiveOwner[] = []
+      let run = 1
+      const report = althing.workflows.saga('report', async (saga, isContinued: boolean): Promise<void> => {
+        for (const name of isContinued ? ['d'] : ['a', 'b', 'c'])
+          await saga.step(name, (step) => {
+            steps.push({ ...step, signal: undefined })
+            return add(live, step, name + run)
+          })
+        if (run === 4 && !isContinued) return await saga.continueAsNew(true)
+        if (state === 'running') await saga.waitFor('approval')
+        await saga.step('end', () => live.end())
+      })
+      await add(live, {}, 'other')
+      await report.start(false, { id: '1' })
+      await sleep(world, 3_000)
+      for (const [step, text] of [
+        ['c', 'a1 b1 c2'],
+        ['b', 'a1 b3 c3'],
+        ['c', 'a1 b3 c4 d4'],
+      ] as const) {
+        run += 1
+        await report.restart('1', { step })
+        await sleep(world, 3_000)
+        for (const late of [steps[2] as LiveOwner, ...(state === 'completed' ? steps.slice(-1) : [])])
+          await expect(add(live, late, 'late')).rejects.toMatchObject(stale)
+        expect((await chunksOf(live))?.join(' ')).toBe(`other ${text}`)
+      }
+    })
+  },
+)
+
+test.each(['job', 'call', 'step'] as const)(
+  'the retry of a %s cannot undo an erasure, but a new workflow can use the name',
+  async (kind) => {
+    await simulate(async ({ store, world }) => {
+      await using althing = new Althing(store, world)
+      const live = althing.bus.live('a')
+      let attempts = 0
+      const work = (owner: LiveOwner, text: string) => {
+        attempts += 1
+        return live.produce(owner, async ({ write, signal }) => {
+          write(text)
+          if (attempts === 1) await aborted(signal)
+        })
+      }
+      const report = althing.workflows.saga('report', (saga, text: string) =>
+        saga.step('write', (step) => work(step, text)),
+      )
+      if (kind === 'step') await report.start('secret')
+      else if (kind === 'job') {
+        althing.queues.open('q').process((job) => work(job, 'secret'))
+        await althing.queues.open('q').add(null)
+      } else void work({ token: 1 }, 'secret').catch(() => failureOf(work({ token: 1 }, 'secret')))
+      await sleep(world, 2_000)
+      await live.erase()
+      await sleep(world, 10_000)
+      expect(attempts).toBeGreaterThan(1)
+      expect(await live.read()).toMatchObject({ chunks: [], error: 'erased' })
+      await report.run('new')
+      expect(await chunksOf(live)).toEqual(['new'])
+    })
+  },
+)
+
+test('only a stored erasure refuses a new attempt, not an end with the same error', async () => {
+  await simulate(async (app) => {
+    const bus = new BusService(app)
+    const head = { id: '0123456789abcdef', attempt: 1, token: 0, state: 'ended', start: 0, chunks: [] }
+    await app.store.txn({
+      then: [putJson('/althing/bus/live/heads/a', { ...head, error: 'erased', erasedMs: 1 })],
+    })
+    await expect(bus.live('a').produce({}, () => 1)).rejects.toThrow('was erased')
+    await bus.live('b').end({ error: 'erased' })
+    expect(await bus.live('b').produce({}, () => 1)).toBe(1)
   })
 })

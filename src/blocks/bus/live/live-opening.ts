@@ -2,6 +2,7 @@
 import { fenceCompare, fencedTxn } from '../../../core/block/fencing.ts'
 import { putJson, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
+import { type StepOrigin, stepOrigin, type WithStepOrigin } from '../../../core/block/step-origin.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { KeyValue, LeaseGrant, Operation } from '../../../core/contracts/store.ts'
 import { valueJson } from '../../../core/contracts/values.ts'
@@ -22,7 +23,7 @@ import type { LiveOwner } from './live-types.ts'
 
 export interface Attempt {
   readonly key: string
-  readonly owner: LiveOwner
+  readonly owner: LiveOwner & WithStepOrigin
   readonly retentionMs: number
   readonly ends: boolean
   /** Set if it appends. */
@@ -49,6 +50,7 @@ export class LiveOpening {
   readonly #parts: LiveParts
   readonly #attempt: Attempt
   readonly #signal: AbortSignal
+  readonly #origin: StepOrigin | undefined
   /** By the `writer` of their head, or else by its id. */
   readonly #sent = new Map<string, Omit<Opened, 'revision'>>()
 
@@ -56,6 +58,7 @@ export class LiveOpening {
     this.#parts = parts
     this.#attempt = attempt
     this.#signal = signal
+    this.#origin = attempt.owner[stepOrigin]?.()
   }
 
   /** Safe to repeat after an unknown outcome. */
@@ -80,6 +83,12 @@ export class LiveOpening {
   async #follow(stored: KeyValue | undefined): Promise<Opened | undefined> {
     const [{ key, owner, part }, token] = [this.#attempt, this.#token]
     const former = stored && recordIn<Head>(stored)
+    // An erasure fails the running attempt, whose retry would write the same data again.
+    if (former?.erasedMs !== undefined && (this.#origin?.startedMs ?? 0) < former.erasedMs)
+      throw refusal(
+        'stale-token',
+        'the live stream was erased; use another name until its retention has passed',
+      )
     // An earlier try may have been applied although its reply was lost.
     const applied = former && this.#sent.get(former.writer ?? former.id)
     if (applied && former.state === 'ended') throw superseded()
@@ -92,7 +101,8 @@ export class LiveOpening {
     const { id, start, tail, lease, index } = base
     const [attempt, writer] = [(former?.attempt ?? 0) + 1, part && randomId(this.#parts.world)]
     const head = { id, attempt, token: token ?? 0, state: 'open', writer, start } as const
-    if (part && index.parts.push({ ...part, token: head.token, start: start + tail.length }) > maxParts)
+    const step = this.#origin?.tag
+    if (part && index.parts.push({ ...part, step, token: head.token, start: start + tail.length }) > maxParts)
       throw refusal('too-large', `a live stream has at most ${maxParts} parts`, {
         field: 'append',
         limit: maxParts,
@@ -109,7 +119,7 @@ export class LiveOpening {
     return revision === undefined ? undefined : { ...base, head, revision }
   }
 
-  /** Keeps every part, except an unfinished one and those of this work's earlier attempts. */
+  /** Keeps every part, except an unfinished one, those of this work's earlier attempts, and those that a restart repeats. */
   async #keptOf(stored: KeyValue, { name, run }: Pick<Part, 'name' | 'run'>): Promise<Base> {
     const [{ store, reads }, signal] = [this.#parts, this.#signal]
     const former = recordIn<Head>(stored)
@@ -117,12 +127,15 @@ export class LiveOpening {
     const index: Index = found ? recordIn(found) : { parts: [] }
     const last = index.parts.at(-1)
     const repeatsEnd = this.#attempt.ends && last?.name === name && former.error === undefined
-    if (former.state === 'ended' && !repeatsEnd) throw superseded()
-    if (index.parts.some((each) => each.name === name && each.token > (this.#token ?? Infinity)))
-      throw superseded()
-    const isFinished = former.writer === undefined && former.state === 'open'
+    const isForgotten = ({ step }: Part): boolean =>
+      step !== undefined && this.#origin?.isForgotten(step) === true
+    const reopens = former.state === 'ended' && index.parts.some(isForgotten)
+    if (former.state === 'ended' && !repeatsEnd && !reopens) throw superseded()
+    const isOwn = (each: Part): boolean => each.name === name || isForgotten(each)
+    if (index.parts.some((each) => isOwn(each) && each.token > (this.#token ?? Infinity))) throw superseded()
+    const isFinished = former.writer === undefined && (former.state === 'open' || reopens)
     const isReplaced = (each: Part): boolean =>
-      (each.name === name && each.run !== run) || (each === last && !isFinished)
+      (each.name === name && each.run !== run) || isForgotten(each) || (each === last && !isFinished)
     if (!index.parts.some(isReplaced)) {
       const { ttlMs } = await store.keepLeaseAlive(stored.lease, { signal })
       const { id, start, chunks, bytes = 0 } = former
@@ -134,7 +147,7 @@ export class LiveOpening {
     const parts: Part[] = []
     for (const [at, each] of index.parts.entries()) {
       // The unfinished part of other work keeps its entry, whose token still fences that work.
-      if (each.name !== name || !isReplaced(each)) parts.push({ ...each, start: kept.length })
+      if (!isOwn(each) || !isReplaced(each)) parts.push({ ...each, start: kept.length })
       if (!isReplaced(each)) kept = kept.concat(chunks.slice(each.start, index.parts[at + 1]?.start))
     }
     return await this.#copy(kept.map(textOf), { former: former.id, parts })

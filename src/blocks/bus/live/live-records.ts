@@ -32,6 +32,7 @@ export interface Head extends Page {
   /** The size of all chunks, once the last attempt has finished. */
   readonly bytes?: number | undefined
   readonly error?: string | undefined
+  readonly erasedMs?: number
 }
 
 /** The chunks that one call of `produce` has appended. */
@@ -39,6 +40,8 @@ export interface Part {
   /** Names the work. Another `run` of it replaces this part. */
   readonly name: string
   readonly run: string
+  /** The tag of the workflow step that wrote it. */
+  readonly step?: string | undefined
   readonly token: number
   readonly start: number
 }

@@ -117,7 +117,7 @@ export class LiveStream<Chunk = string> {
 
   /**
    * Deletes the chunks of all attempts, and ends the stream with the error `erased`. Only its name remains until
-   * the retention has passed, so that nothing can append to it. Does nothing if there is no such stream.
+   * the retention has passed, so that no retry can write it again. Does nothing if there is no such stream.
    */
   async erase(options: CallOptions = {}): Promise<void> {
     assertKnownOptions(options, ['signal', 'timeoutMs'])
@@ -129,7 +129,7 @@ export class LiveStream<Chunk = string> {
     const id = randomId(world)
     const head: Head = { id, attempt, token, state: 'ended', start: 0, chunks: [], error: 'erased' }
     const then = [
-      putJson(key, head, stored.lease),
+      putJson(key, { ...head, erasedMs: world.clock.wallMs() }, stored.lease),
       putJson(indexKey(id), { former, parts: [] }, stored.lease),
     ]
     const { succeeded } = await store.txn({ compare: belongsTo(key, former), then }, options)

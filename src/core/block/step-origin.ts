@@ -1,0 +1,16 @@
+/** Where a step's context keeps its {@link StepOrigin}. */
+export const stepOrigin: unique symbol = Symbol.for('althing.stepOrigin')
+
+/** Lets another block tie what it stores to a workflow's history. */
+export interface StepOrigin {
+  /** When the workflow was first started. */
+  readonly startedMs: number
+  /** Names this step. A restart that runs the step again changes it. */
+  readonly tag: string
+  /** Whether the tag is of this workflow, but a restart has separated that step from this one. */
+  isForgotten(tag: string): boolean
+}
+
+export interface WithStepOrigin {
+  readonly [stepOrigin]?: () => StepOrigin
+}
