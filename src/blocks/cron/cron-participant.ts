@@ -173,7 +173,11 @@ export class CronParticipant {
     this.#lookedAt = view.kvs === undefined ? nothingSeen : seen?.modRevision
     if (view.kvs === undefined) return Infinity
     const modRevision = seen?.modRevision ?? 0
-    if (modRevision !== 0 && modRevision === this.#actedOn) return sleepMsMax
+    if (modRevision !== 0 && modRevision === this.#actedOn) {
+      // Wait only once: a failover may have lost the write, and then no change will come.
+      this.#actedOn = 0
+      return sleepMsMax
+    }
     const nowMs = clock.nowMs()
     if (!this.#isInstalled) return (await this.#install(seen, nowMs)) ? 0 : sleepMsMax
     const plan = this.#plan(seen?.state, nowMs)
