@@ -1,7 +1,7 @@
 import { forUpkeep } from '../../core/contracts/beat.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
-import { reportFailure } from '../../core/contracts/background-failure.ts'
+import { noteFailure, reportFailure } from '../../core/contracts/background-failure.ts'
 import { AlthingError, asAlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import type { KeyValue, Store } from '../../core/contracts/store.ts'
@@ -274,7 +274,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
   /** Only this gives readers something new to see: a view that is whole and fits. */
   async #evaluate(records: Records, isLocal: boolean): Promise<void> {
     const { service, box, schema, identity } = this.#options
-    const behind = this.#behind(records)
+    const behind = this.#behind(records, !isLocal && this.#isConfirmed)
     if (behind !== undefined) return this.#refuse(behind)
     const result = await evaluateView({ service, records, identity, box, schema })
     if (this.#closing.signal.aborted) return
@@ -308,13 +308,13 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
       latest.version === view.version &&
       latest.globalVersion === view.globalVersion &&
       latest.sealed.length === view.sealed.length &&
-      seen.global?.lineage === records.global?.lineage &&
-      seen.service?.lineage === records.service?.lineage
+      isSameHistory(seen.global, records.global) &&
+      isSameHistory(seen.service, records.service)
     )
   }
 
-  /** What the store has is older than what this instance has run: it stays with the newer. */
-  #behind(records: Records): ConfigProblem | undefined {
+  /** What the store has is older than what this instance has run: it stays with the newer. A version written after a restore is newer, despite its number. */
+  #behind(records: Records, isCurrent: boolean): ConfigProblem | undefined {
     for (const scope of ['global', 'service'] as const) {
       const known = this.#run?.records[scope]
       const next = records[scope]
@@ -322,7 +322,8 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
         known === undefined ||
         next === undefined ||
         known.lineage !== next.lineage ||
-        next.latest >= known.latest
+        next.latest >= known.latest ||
+        (isCurrent && writtenMs(next) > writtenMs(known))
       )
         continue
       const name = scope === 'global' ? 'the global layer' : this.service
@@ -333,6 +334,8 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
   }
 
   #refuse(problem: ConfigProblem, thrown: unknown = problem.message): void {
+    const subject = { service: this.service, kind: problem.kind }
+    noteFailure(this.#options.world.logger, 'could not apply a configuration version', undefined, subject)
     if (this.#problem?.message === problem.message) return
     this.#problem = problem
     logUserError(
@@ -389,4 +392,14 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
       problem,
     })
   }
+}
+
+function writtenMs({ staged, stable }: ConfigRecord): number {
+  return (staged?.version ?? stable).atMs
+}
+
+/** After lost writes, a number can name a second version. */
+function isSameHistory(a: ConfigRecord | undefined, b: ConfigRecord | undefined): boolean {
+  if (a === undefined || b === undefined) return a === b
+  return a.lineage === b.lineage && (a.latest !== b.latest || writtenMs(a) === writtenMs(b))
 }

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { failureListeners } from '../../core/contracts/background-failure.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { Disk, World } from '../../core/contracts/world.ts'
 import { NodeAesGcm } from '../../core/base/aes-gcm.ts'
@@ -121,6 +122,30 @@ describe('local copy', () => {
       expect(reader().problem).toBeUndefined()
     })
   })
+
+  test('after a restore, a reader reports that it is behind, and takes the next version that is written', () =>
+    simulate(async ({ store, world }) => {
+      const key = '/althing/config/current/api'
+      const config = new ConfigService({ store, world })
+      const reported: unknown[] = []
+      failureListeners(world.logger).add((_message, _error, subject) => reported.push(subject))
+      const reader = config.open('api', { pullEvery: '5s' })
+      const set = async (a: number) => {
+        await sleep(world, 1_000)
+        await config.set('api', { a }, by)
+        await eventually(world, () => expect(reader.get('a')).toBe(a))
+        return (await store.range({ key })).kvs[0]?.value ?? new Uint8Array()
+      }
+      const [first, second] = [await set(1), await set(2), await set(3)]
+      await store.txn({ then: [{ op: 'put', key, value: first }] })
+      await sleep(world, 11_000)
+      expect(reported.length).toBeGreaterThan(1)
+      expect(reported[0]).toEqual({ service: 'api', kind: 'behind' })
+      await set(4)
+      expect([reader.version, reader.problem]).toEqual([2, undefined])
+      await store.txn({ then: [{ op: 'put', key, value: second }] })
+      await eventually(world, () => expect(reader.current).toMatchObject({ version: 2, values: { a: 2 } }))
+    }))
 
   test('whatever the moment of a power cut, the copy afterwards is a whole version that the store had', async () => {
     for (let seed = 1; seed <= 30; seed++) {

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { visibleJson } from '../../../core/base/visible-text.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { about, operations } from '../config-operations.ts'
-import type { ConfigService } from '../config.ts'
+import { configRequirements, type ConfigService } from '../config.ts'
 import type { ConfigDocument, ShownValue } from '../config-types.ts'
 import { newMasterKey } from '../secret-box.ts'
 import { NodeRandom } from '../../../world/random.ts'
@@ -269,6 +269,6 @@ async function run<T>(
       const result = noteIfStale(await work(config))
       await print(options.json, result, format(result))
     },
-    { configKeys: options.keys },
+    { configKeys: options.keys, accept: configRequirements.needs },
   )
 }
