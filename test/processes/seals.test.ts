@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type Althing, open } from 'althing'
 import { Migration } from 'althing/migration'
+import { Redis } from 'ioredis'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { EtcdServers, etcdUnavailable } from '../engines/servers/etcd-servers.ts'
 import { NatsServers, natsUnavailable } from '../engines/servers/nats-servers.ts'
@@ -125,3 +126,40 @@ test.skipIf(postgresUnavailable())(
     for (const outcome of await write(late)) expect(outcome).toMatch(/moved to postgres:[^@]*schema=next/)
   },
 )
+
+test('a store whose revision has skipped ahead moves to Redis, and on to PostgreSQL', async ({ skip }) => {
+  const missing = postgresUnavailable() ?? redisUnavailable()
+  if (missing !== undefined) skip(missing)
+  const gap = 20_000_000_000
+  const redis = await urlOf(RedisServer.start(syncsAlways))
+  await (await open(redis)).close()
+  const client = new Redis(redis)
+  await client.hset('{althing}:meta', { revision: gap, compacted: gap, purged: gap })
+  client.disconnect()
+  await using first = await open(redis, options)
+  await using second = await open(`${redis}?prefix=second`, options)
+  await using third = await open(await urlOf(PostgresServer.start()), options)
+  await first.store.put('kept', 1)
+  for (const [from, to] of [
+    [first, second],
+    [second, third],
+  ] as const) {
+    const watch = to.raw.watch({ key: 'kept' })
+    const batches = watch[Symbol.asyncIterator]()
+    await batches.next()
+    const report = await (await Migration.begin({ from: from.raw, to: to.raw, world: to.world })).cutOver()
+    expect(report.newRevision).toBeGreaterThan(Math.max(gap, report.revision))
+    expect(((await batches.next()).value as { revision: number }).revision).toBeGreaterThanOrEqual(gap)
+    watch.close()
+    expect((await to.store.get('kept'))?.value).toBe(1)
+    expect(await write(to)).toEqual(['written'])
+  }
+})
+
+test('config is set and read by command on a Redis that can lose writes', async ({ skip }) => {
+  const missing = redisUnavailable()
+  if (missing !== undefined) skip(missing)
+  const url = await urlOf(RedisServer.start({ appendonly: 'no' }))
+  await run('config', 'set', 'game', 'lives=3', '--url', url)
+  expect(await run('config', 'get', 'game', 'lives', '--url', url)).toBe('3')
+})

@@ -33,6 +33,7 @@ import { warnOfSettings } from './setting-warnings.ts'
 import { isDirect } from './timeline.ts'
 import { PostgresNotices } from './postgres-notices.ts'
 import { type SchemaFeatures, schemaFeatures, unsharedSyncs } from './schema-features.ts'
+import { revisionSkips } from '../../core/contracts/revision-skips.ts'
 import { serverSeals } from '../../core/contracts/seals.ts'
 import { sealing } from './sql/sealing.ts'
 
@@ -126,7 +127,7 @@ async function openOn(
       borrowed: 'pool' in source ? { connection: pool, closers: ['end'] } : undefined,
       ...renewal,
     })
-    offerSeals({ ...shared, store }, adapters, onPrimary)
+    offerMigration({ ...shared, store }, adapters, onPrimary)
     if ('pool' in source || isPooled)
       await prepareBlocks([openJobs, () => postgresLog?.({ ...shared, store, needsTables: true })])
     return store
@@ -136,12 +137,16 @@ async function openOn(
   }
 }
 
-function offerSeals(
+function offerMigration(
   access: PostgresAccess,
   adapters: EngineAdapters,
   onPrimary: (work: Work<unknown>) => Promise<unknown>,
 ): void {
   const openers = { store: adapters.postgresJobs, log: adapters.postgresLog, blobs: adapters.postgresBlobs }
+  revisionSkips.set(access.store, (revision) => {
+    const text = `update ${access.place.schema}.meta set revision = greatest(revision, ${revision})`
+    return onPrimary((client) => client.query({ text }))
+  })
   serverSeals.set(access.store, async (part, note) => {
     // Tables that a client created later would have no seal.
     if (note !== undefined) await (await openers[part]?.({ ...access, needsTables: true }))?.close()

@@ -23,6 +23,7 @@ import { capabilitiesOf, evictedKeys, readSettings, weaknessesOf } from './serve
 import { noAdapter } from '../../cluster/client/client-adapters.ts'
 import type { EngineAdapters } from '../engine-adapters.ts'
 import { withoutBlocks } from '../../core/contracts/store-reserve.ts'
+import { revisionSkips } from '../../core/contracts/revision-skips.ts'
 import { serverSeals } from '../../core/contracts/seals.ts'
 
 export type { RedisStoreOptions }
@@ -74,6 +75,7 @@ export async function connectRedis(
     warnOfClientSettings(world, given, place)
     const split = await watchForSplit(world, checked, connection)
     const store = storeOn({ world, checked, server, connection, adapters, split }, found)
+    revisionSkips.set(store, (to) => untilReady(world, timeoutMs, redisError, () => connection.skipTo(to)))
     serverSeals.set(store, (part, note) =>
       untilReady(world, timeoutMs, redisError, () => connection.seal(part, note)),
     )

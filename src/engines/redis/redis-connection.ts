@@ -174,6 +174,10 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
     await this.found()
   }
 
+  async skipTo(revision: number): Promise<void> {
+    await (await this.link()).run(scripts.skip, this.#options.place.keys, [this.#identity, String(revision)])
+  }
+
   get #isSealed(): boolean {
     return this.#identity.startsWith(sealedIdentity)
   }

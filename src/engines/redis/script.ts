@@ -9,6 +9,7 @@ import {
   markMain,
   purgeMain,
   purging,
+  skipMain,
   sweepMain,
 } from './scripts/keeping.ts'
 import { prelude, scanning, timekeeping } from './scripts/prelude.ts'
@@ -42,6 +43,7 @@ export const scripts = {
   sweep: script('sweep', whereFull, prelude, timekeeping, scanning, reading, writing, purging, sweepMain),
   compact: script('compact', whereFull, prelude, compactMain),
   purge: script('purge', whereFull, prelude, timekeeping, scanning, purging, purgeMain),
+  skip: script('skip', whereFull, prelude, timekeeping, scanning, purging, skipMain),
   mark: script('mark', whereFull, prelude, timekeeping, markMain),
   broadcast: script('broadcast', whereFull, prelude, broadcastMain),
   leases: script('leases', prelude, timekeeping, scanning, reading, writing, leasesMain),

@@ -32,6 +32,7 @@ import { TargetWriter } from './target-writer.ts'
 import type { TopicsPass, LogMover } from './log-mover.ts'
 import { declared } from '../../blocks/declared.ts'
 import { forwardingNote, sealBefore, setSeals } from './sealing.ts'
+import { revisionSkips } from '../../core/contracts/revision-skips.ts'
 import { readSeals, type Seals } from '../../core/contracts/seals.ts'
 
 /** Options for {@link Migration.begin} and {@link Migration.plan}. */
@@ -137,6 +138,8 @@ const everyKey: KeyRange = { key: '\u0001', end: null }
 export const passesMax = 10
 /** Writes that raise the new store's revision, at a time. */
 const raisingAtOnce = 64
+/** A smaller gap is closed by writes, which keep the target's history. */
+const minSkip = 100_000
 /** Between two passes over the topics, while changes are followed. */
 const topicsEveryMs = 2_000
 const blobsEveryMs = 10_000
@@ -470,7 +473,9 @@ export class Migration {
     const ask = (then: readonly Operation[]): Promise<number> =>
       patiently(world, signal, async () => (await to.txn({ then })).revision)
     let revision = await this.#newestRevision(to)
+    const skip = revisionSkips.get(to)
     while (revision <= past && signal?.aborted !== true) {
+      if (skip !== undefined && past - revision > minSkip) await patiently(world, signal, () => skip(past))
       const count = Math.min(raisingAtOnce, past - revision + 1)
       const put: Operation = { op: 'put', key: raiseKey, value: new Uint8Array(0) }
       revision = Math.max(...(await Promise.all(Array.from({ length: count }, () => ask([put])))))

@@ -204,3 +204,14 @@ local keys = {}
 for i, member in ipairs(call('ZRANGEBYLEX', OWNED, low, high)) do keys[i] = string.sub(member, 9) end
 return keys
 `
+
+/** Skips ahead to a revision. The log may have no gap, so it is cleared first, a piece for each call. ARGV: store, revision. */
+export const skipMain = String.raw`
+enter()
+refresh()
+local wanted = takeNumber()
+if wanted <= revision then return end
+purgeUpTo(revision, 20000)
+if purged == revision then revision, purged = wanted, wanted end
+call('HSET', META, 'revision', digits(revision), 'compacted', digits(revision), 'purged', digits(purged))
+`
