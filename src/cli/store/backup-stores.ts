@@ -5,6 +5,7 @@ import { existsSync } from 'node:fs'
 import { mkdtemp, rename, rm } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { errorText } from '../../core/base/error-text.ts'
+import { actorsPrefix } from '../../core/block/actor-placement.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { type DumpCall, type DumpSource, openDumpSource } from '../../engines/postgres/dump-source.ts'
 import { type HomeAccess, loadHomesPlugin } from '../../server/homes/homes-plugin.ts'
@@ -36,7 +37,7 @@ export async function backUpStores(options: Options): Promise<void> {
   const plugin = await loadHomesPlugin()
   const stores: string[] = []
   await withDesk(options, async (desk, mainUrl) => {
-    if ((await desk.store.range({ key: '/althing/actors/' })).revision <= 1)
+    if ((await desk.store.range({ key: actorsPrefix })).revision <= 1)
       process.stderr.write('althing: this store looks unused, so check its URL\n')
     const partial = await mkdtemp(`${folder}.partial-`)
     const place = (name: string, url = ''): Place => ({ name, url, file: join(partial, `${name}.dump`) })
