@@ -9,6 +9,7 @@ import { EtcdServers, etcdUnavailable } from '../engines/servers/etcd-servers.ts
 import { NatsServers, natsUnavailable } from '../engines/servers/nats-servers.ts'
 import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
 import { RedisServer, redisUnavailable, syncsAlways } from '../engines/servers/redis-server.ts'
+import { reservePorts } from '../engines/servers/reserve-ports.ts'
 import { Child, killAllChildren } from './support/child.ts'
 import { NodeCluster } from './support/node-cluster.ts'
 import { buildPreviousRelease } from './support/previous-release.ts'
@@ -127,15 +128,21 @@ test.skipIf(postgresUnavailable())(
   },
 )
 
-test('a store whose revision has skipped ahead moves to Redis, and on to PostgreSQL', async ({ skip }) => {
-  const missing = postgresUnavailable() ?? redisUnavailable()
-  if (missing !== undefined) skip(missing)
-  const gap = 20_000_000_000
+const gap = 20_000_000_000
+
+async function skippedRedis(): Promise<string> {
   const redis = await urlOf(RedisServer.start(syncsAlways))
   await (await open(redis)).close()
   const client = new Redis(redis)
   await client.hset('{althing}:meta', { revision: gap, compacted: gap, purged: gap })
   client.disconnect()
+  return redis
+}
+
+test('a store whose revision has skipped ahead moves to Redis, and on to PostgreSQL', async ({ skip }) => {
+  const missing = postgresUnavailable() ?? redisUnavailable()
+  if (missing !== undefined) skip(missing)
+  const redis = await skippedRedis()
   await using first = await open(redis, options)
   await using second = await open(`${redis}?prefix=second`, options)
   await using third = await open(await urlOf(PostgresServer.start()), options)
@@ -154,6 +161,31 @@ test('a store whose revision has skipped ahead moves to Redis, and on to Postgre
     expect((await to.store.get('kept'))?.value).toBe(1)
     expect(await write(to)).toEqual(['written'])
   }
+})
+
+test('a cluster takes a store that has skipped ahead, once it is restored with a bump', async ({ skip }) => {
+  const missing = redisUnavailable()
+  if (missing !== undefined) skip(missing)
+  const [source, folder] = [await skippedRedis(), scratchFolder('bump')]
+  await run('put', 'kept', 'yes', '--url', source)
+  const empty = await urlOf(NodeCluster.startInsecure(1))
+  await using from = await open(source, options)
+  await using to = await open(empty, options)
+  await expect(Migration.begin({ from: from.raw, to: to.raw, world: to.world })).rejects.toThrow(
+    '--bump-revision 2000000000',
+  )
+  const [file, ports] = [join(folder, 'empty.backup'), await reservePorts(2)]
+  await run('backup', file, '--url', empty)
+  const flags = ['--members', `1=127.0.0.1:${ports[0]}`, '--bump-revision', `${gap}`, '--json']
+  const { clusterId } = JSON.parse(await run('restore', file, '--data', folder, ...flags))
+  const bumped = await NodeCluster.create(1, { cluster: clusterId, folder, ports })
+  onTestFinished(() => bumped.stop())
+  for (const member of bumped.members) member.start()
+  await bumped.ready()
+  await using last = await open(bumped.url, options)
+  await (await Migration.begin({ from: from.raw, to: last.raw, world: to.world })).cutOver()
+  expect(await run('get', 'kept', '--url', bumped.url)).toBe('yes')
+  expect(await write(last)).toEqual(['written'])
 })
 
 test('config is set and read by command on a Redis that can lose writes', async ({ skip }) => {

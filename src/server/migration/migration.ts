@@ -140,6 +140,8 @@ export const passesMax = 10
 const raisingAtOnce = 64
 /** A smaller gap is closed by writes, which keep the target's history. */
 const minSkip = 100_000
+/** A larger gap would take a week of writes. */
+const maxGap = 10_000_000_000
 /** Between two passes over the topics, while changes are followed. */
 const topicsEveryMs = 2_000
 const blobsEveryMs = 10_000
@@ -513,7 +515,20 @@ async function check(options: MigrationOptions): Promise<Marker | undefined> {
   const source = await markerIn(options, options.from)
   if (source?.role === 'target') throw filling()
   if (target !== undefined && source?.id !== target.id) throw filledFromElsewhere()
+  if (!revisionSkips.has(options.to)) await assertReachable(options)
   return found
+}
+
+async function assertReachable({ from, to, world }: MigrationOptions): Promise<void> {
+  const revisionOf = async (store: Store): Promise<number> =>
+    (await patiently(world, undefined, () => store.range({ key: markerKey }))).revision
+  const revision = await revisionOf(from)
+  if (revision <= maxGap || revision - (await revisionOf(to)) <= maxGap) return
+  throw refusal(
+    'conflict',
+    `the target cannot reach the source's revision ${revision}, which has skipped ahead. Back up the empty target, ` +
+      `and create it again with \`althing restore --bump-revision ${revision}\`. PostgreSQL and Redis need no such step`,
+  )
 }
 
 function checkSeal({ seal, range, from }: MigrationOptions): void {
