@@ -70,7 +70,13 @@ type Topics = Awaited<ReturnType<typeof reportTopics>>
 
 async function readTopics({ store, world, timeoutMs, openLog }: Scrape): Promise<Topics> {
   // After a move, the groups' offsets do not belong to the old log.
-  if (openLog === undefined && (await readSeals(store, { timeoutMs })).log !== undefined) return []
+  // An application's role cannot read the seal, and each try would be an entry in the audit log.
+  if (
+    openLog === undefined &&
+    store.hasRole !== true &&
+    (await readSeals(store, { timeoutMs })).log !== undefined
+  )
+    return []
   const log = await (openLog?.() ?? store.openLog?.())
   if (log === undefined) return []
   // A silent partition uses up a whole call, and the others are still worth telling.
