@@ -90,7 +90,7 @@ async function breakWork(althing: Althing) {
 }
 
 async function askToReplay(page: Page) {
-  await page.getByRole('link', { name: 'Dead jobs' }).click()
+  await page.getByRole('link', { name: 'Dead jobs', exact: true }).click()
   await page.getByRole('link', { name: 'mails' }).click()
   await page.getByRole('button', { name: /^Dead/ }).click()
   await page.getByRole('link', { name: 'to/ada' }).click()
