@@ -1,3 +1,5 @@
+import type { Store } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
 import type { Block } from '../declaration.ts'
 import type { LateCommand, ServerModule } from '../late-parts.ts'
 import { fileInventory } from './file-inventory.ts'
@@ -8,6 +10,13 @@ import type { NodePlugin } from '../../cluster/node/node-plugin.ts'
 import { blockFindings } from './server/block-findings.ts'
 import type { BlockBackup } from '../../server/backup/block-backup.ts'
 import { fileBackup } from './server/file-backup.ts'
+
+/** Part of a `Desk`, whose own type would bring zod into the published types. */
+interface BlobAccess {
+  readonly store: Store
+  readonly world: World
+  readonly openBlobs?: Store['openBlobs'] | undefined
+}
 
 export const files = {
   services: {
@@ -31,7 +40,8 @@ export const files = {
   metrics: { files: (): ServerModule => import('./server/blob-metrics.ts') },
   http: { files: (): ServerModule => import('./server/http/content-routes.ts') },
   desk: {
-    claimBlobs: async (desk): Promise<void> => (await import('./operating/file-desk.ts')).claimBlobs(desk),
+    claimBlobs: async (desk: BlobAccess): Promise<void> =>
+      (await import('./operating/file-desk.ts')).claimBlobs(desk),
     pairedBlobs: async (url) => (await import('./adapters/paired-blobs.ts')).openPairedBlobs(url, {}),
   },
   findings: { files: (members) => blockFindings(members) },
