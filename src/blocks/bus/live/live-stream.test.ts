@@ -109,8 +109,12 @@ describe('a live stream', () => {
       await using bus = new BusService(app)
       const old = await begin(bus, { token: 1 })
       await bus.live('a').produce({ token: 2 }, ({ write }) => write('new'))
-      old.output.write('late')
-      await expect(old.output.flush()).rejects.toMatchObject(stale)
+      // On a slow machine the writer has heard of it by now, and refuses the write itself.
+      const writeLate = async () => {
+        old.output.write('late')
+        await old.output.flush()
+      }
+      await expect(writeLate()).rejects.toMatchObject(stale)
       expect(old.output.signal.reason).toMatchObject(stale)
       expect(await old.finish()).toMatchObject(stale)
       await expect(bus.live('a').produce({ token: 1 }, () => {})).rejects.toMatchObject(stale)
