@@ -12,6 +12,7 @@ import { withJoinedLiterals } from './joined-literals.mjs'
 import { bundleCommand } from './key-commands.mjs'
 import { leanPackages } from './lean-packages.mjs'
 import { licencesOf } from './licences.mjs'
+import { withShortFields } from './short-fields.mjs'
 import { tracerHints } from './traced-files.mjs'
 import { filesBelow, inTree, treePath } from './tree.mjs'
 
@@ -92,7 +93,7 @@ const finalForm = {
     const chunks = Object.values(files)
     assertNoCycle(chunks)
     for (const chunk of chunks)
-      chunk.code = asCommonJs(withCheapSpreads(withJoinedLiterals(chunk.code)), {
+      chunk.code = asCommonJs(withCheapSpreads(withJoinedLiterals(withShortFields(chunk.code))), {
         isProgram: isProgram(chunk),
       })
     for (const chunk of chunks) chunk.code += tracerHints(chunk.moduleIds.map(treePath), chunks)
