@@ -1,5 +1,5 @@
 // The Node.js release line that is in long-term support now, from the package that carries its binary, so that one run of
-// the unit tests shows that the sources work there too.
+// the unit tests shows that the sources work there too. The headline figures are measured on it.
 import { existsSync } from 'node:fs'
 import { capture } from './run.mjs'
 import { inTree } from './tree.mjs'

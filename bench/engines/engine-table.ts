@@ -49,12 +49,14 @@ async function startEtcd(): Promise<RunningEngine> {
   }
 }
 
+/** It has connections for two fleets. */
 async function startPostgres(): Promise<RunningEngine> {
-  const server = await PostgresServer.start()
+  const server = await PostgresServer.start({ max_connections: '500' })
   const [row] = await server.query('show server_version')
   return {
     url: server.url,
-    description: `PostgreSQL ${String(row?.['server_version'])}, defaults: every commit synced`,
+    description: `PostgreSQL ${String(row?.['server_version'])} with up to 500 connections, otherwise defaults: every commit synced`,
+    vacuum: () => server.query('vacuum analyze'),
     bare: [
       { kind: 'postgres', address: server.url },
       { kind: 'postgres-journal', address: server.url },

@@ -18,6 +18,8 @@ export interface RunningEngine {
    * ours.
    */
   readonly bare: readonly BareTarget[]
+  /** Removes dead rows and updates the planner's statistics. */
+  vacuum?(): Promise<unknown>
   stop(): Promise<void>
 }
 

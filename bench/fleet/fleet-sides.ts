@@ -8,7 +8,7 @@ import { launchDbos, ourThreeSteps } from '../workflows/three-steps.ts'
 
 const keyOf = (caller: number, turn: number): string => `${process.pid}.${caller}.${turn % 50}`
 
-/** Each opens one process's client, with its defaults. No two callers share a key or a stream. */
+/** Each opens one process's client, with its defaults except for DBOS's larger pool. No two callers share a key or a stream. */
 export const fleetSides = {
   async put(url) {
     const { store } = await open(url)

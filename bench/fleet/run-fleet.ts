@@ -1,7 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { PostgresServer } from '../../test/engines/servers/postgres-server.ts'
-import { BenchProcess } from '../scale/bench-process.ts'
-import type { FleetCalls } from './fleet-process.ts'
+import { Fleet } from './fleet.ts'
 import type { FleetSide } from './fleet-sides.ts'
 
 export interface FleetRequest {
@@ -27,27 +26,21 @@ export async function runFleet(
   { processes, callers, commitMs, seconds }: FleetRequest,
 ): Promise<FleetReport> {
   const server = await PostgresServer.start({
-    max_connections: String(100 + 12 * processes),
+    max_connections: String(100 + 22 * processes),
     commit_delay: String(1_000 * commitMs),
     commit_siblings: '0',
   })
-  const program = new URL('./fleet-process.js', import.meta.url)
-  const fleet = Array.from({ length: processes }, () => new BenchProcess<FleetCalls>(program))
+  const fleet = new Fleet(side, server.url)
   try {
-    for (const member of fleet) await member.ask('open', { side, url: server.url })
+    await fleet.growTo(processes)
     const request = { clients: callers, warmupMs: 1_000 * seconds, measuredMs: 1_000 * seconds }
-    const [connections, ...reports] = await Promise.all([
+    const [connections, report] = await Promise.all([
       pause(request.warmupMs).then(() => peakConnections(server, seconds)),
-      ...fleet.map((member) => member.ask('run', request)),
+      fleet.run(request),
     ])
-    for (const { failure } of reports) if (failure !== undefined) throw new Error(`${side}: ${failure}`)
-    return {
-      rate: reports.reduce((sum, { operationsPerSecond }) => sum + operationsPerSecond, 0),
-      p99Ms: Math.max(...reports.map(({ p99Ms }) => p99Ms)),
-      connections,
-    }
+    return { ...report, connections }
   } finally {
-    for (const member of fleet) member.kill()
+    fleet.kill()
     await server.stop()
   }
 }

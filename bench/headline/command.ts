@@ -17,10 +17,10 @@ export interface Command {
 
 function lineOf(name: HeadlineName): string {
   const { minutes, options }: Headline = headlines[name]
-  return `  ${name.padEnd(12)}${String(minutes).padStart(4)} min  ${options ?? ''}`.trimEnd()
+  return `  ${name.padEnd(15)}${String(minutes).padStart(4)} min  ${options ?? ''}`.trimEnd()
 }
 
-export const usage = `Usage: npm run headline [-- [--table] [--skip NAME[,NAME]]]
+export const usage = `Usage: npm run headline [-- [--table] [--skip NAME[,NAME]] [--rounds N] [--seconds N]]
        npm run headline -- NAME [--write] [its options]
 
 Measures what a block is known for, side by side with its rivals. Without a name, it runs all of these in turn, and writes
@@ -34,6 +34,9 @@ ${headlineNames.map(lineOf).join('\n')}
   --pages  run nothing: write the pages again from bench/headline/figures.json
   --json   print one JSON object after each headline
 
+Without a name, --rounds and --seconds apply to the README's table. Writing it takes at least three rounds.
+Every headline runs on one pinned Node.js, which is installed into .cache. ALTHING_BENCH_NODE names another.
+
 Exit code: 0 if every goal is met, 1 if one is missed or a run fails, 2 for a wrong option.
 `
 
@@ -44,7 +47,7 @@ export function parseCommand(args: readonly string[]): Command {
   if (first === undefined || first.startsWith('-')) return { steps: allSteps(args), writes: true, json }
   const name = nameOf(first)
   const writes = args.includes('--write')
-  headlines[name].prepare(rest)
+  headlines[name].prepare(rest, writes)
   if (writes && rest.includes('--overhead'))
     throw new RangeError('--overhead cannot go with --write: its figures would replace those of tracing')
   return { steps: [{ name, args: rest }], writes, json }
@@ -52,17 +55,34 @@ export function parseCommand(args: readonly string[]): Command {
 
 function allSteps(args: readonly string[]): Step[] {
   const flag = { type: 'boolean' } as const
+  const text = { type: 'string' } as const
   const { values } = parseArgs({
     args: [...args],
-    options: { skip: { type: 'string', multiple: true }, table: flag, pages: flag, json: flag, write: flag },
+    options: {
+      skip: { type: 'string', multiple: true },
+      table: flag,
+      pages: flag,
+      json: flag,
+      write: flag,
+      rounds: text,
+      seconds: text,
+    },
   })
   const skipped = new Set(values.skip?.flatMap((names) => names.split(',')).map(nameOf))
   if (values.pages === true) return []
+  const lengths = (['rounds', 'seconds'] as const).flatMap((option) => {
+    const value = values[option]
+    return value === undefined ? [] : [`--${option}`, value]
+  })
   return headlineNames
     .filter((name) => !skipped.has(name))
     .filter((name) => values.table !== true || headlines[name].featured !== undefined)
     .map((name) => {
-      const { minutes, argsInAll = [] }: Headline = headlines[name]
+      const { minutes, argsInAll = [], featured }: Headline = headlines[name]
+      if (featured !== undefined && lengths.length > 0) {
+        headlines[name].prepare(lengths, true)
+        return { name, args: lengths }
+      }
       return { name, args: argsInAll, limitMs: (2 * minutes + 5) * 60_000 }
     })
 }

@@ -30,16 +30,27 @@ export interface Comparison {
   /** The columns beside Althing's. */
   readonly rivals: readonly string[]
   readonly rows: readonly Row[]
+  /** Present if the rows are medians. */
+  readonly rounds?: number
   /** Paragraphs. */
   readonly method: readonly string[]
   /** More keys for the object that `--json` prints. They are not saved. */
   readonly json?: Readonly<Record<string, unknown>>
 }
 
-/** A row of the README's table. */
+/** A column of the README's table. */
+export interface Demand {
+  readonly processes: number
+  /** Operations in flight, in all processes together. */
+  readonly callers: number
+}
+
+/** A workload of the README's table. */
 export interface Featured {
   readonly what: Text
   readonly rival: Text
+  /** Absent: those with one process. */
+  readonly demands?: readonly Demand[]
   /** Makes the rival's rate a goal. */
   readonly mustMatchRival?: true
 }
@@ -58,8 +69,8 @@ export interface Headline {
   readonly argsInAll?: readonly string[]
   /** Its options, for `--help`. */
   readonly options?: string
-  /** Checks the options and starts nothing. Throws if one is wrong. */
-  prepare(args: readonly string[]): () => Promise<Comparison>
+  /** Checks the options and starts nothing. Throws if one is wrong, or unfit for a run that `writes` the pages. */
+  prepare(args: readonly string[], writes?: boolean): () => Promise<Comparison>
 }
 
 export function withoutOptions(measure: () => Promise<Comparison>): Headline['prepare'] {
@@ -75,13 +86,15 @@ export interface Rounds {
   readonly seconds: number
 }
 
+const minPublishedRounds = 3
+
 export function withRounds(
   defaults: Rounds,
   measure: (rounds: Rounds) => Promise<Comparison>,
 ): Pick<Headline, 'options' | 'prepare'> {
   return {
     options: `--rounds N (${defaults.rounds}), --seconds N (${defaults.seconds})`,
-    prepare: (args) => {
+    prepare: (args, writes = false) => {
       const { values } = parseArgs({
         args: [...args],
         options: { rounds: { type: 'string' }, seconds: { type: 'string' } },
@@ -90,7 +103,11 @@ export function withRounds(
         rounds: wholeNumber('--rounds', values.rounds) ?? defaults.rounds,
         seconds: wholeNumber('--seconds', values.seconds) ?? defaults.seconds,
       }
-      return () => measure(given)
+      if (writes && given.rounds < minPublishedRounds)
+        throw new RangeError(
+          `--rounds is ${given.rounds}, but must be at least ${minPublishedRounds} to write the pages`,
+        )
+      return async () => ({ ...(await measure(given)), rounds: given.rounds })
     },
   }
 }

@@ -21,11 +21,17 @@ const run: Run = {
   machine: { cores: 2, processor: 'Z80', memoryGiB: 8, node: '20.1.0' },
   load: 'idle',
   args: ['--seconds', '5'],
+  rounds: 3,
   summary: 'five seconds',
   rivals: ['spinning'],
   rows: [
-    { what: 'wait, 64 callers', rivals: ['7 s'], ours: '3 s' },
-    { what: 'wait, 1 caller', rivals: ['9 s'], ours: '1 s', goal: { text: '≤ 2 s', isMet: true } },
+    { what: 'wait, 1 process, 64 at a time', rivals: ['7 s'], ours: '3 s' },
+    {
+      what: 'wait, 1 process, 1 at a time',
+      rivals: ['9 s'],
+      ours: '1 s',
+      goal: { text: '≤ 2 s', isMet: true },
+    },
     { what: '  of', rivals: ['10'], ours: '11' },
     { what: 'lost', rivals: ['3'], ours: '0', goal: { text: '0', isMet: true } },
     { what: 'late', rivals: ['4'], ours: '2', goal: { text: '0', isMet: false } },
@@ -49,13 +55,34 @@ test('the table has the featured figures, the machine, and every headline that m
       .split('\n')
       .slice(2),
   ).toEqual([
-    '| [Fair locks](docs/headlines.md#fair-locks): wait | spinning | 1 s / 9 s | 3 s / 7 s |',
+    '| [Fair locks](docs/headlines.md#fair-locks): wait | Althing | 1 s | 3 s | |',
+    '| | spinning | 9 s | 7 s | |',
     '',
     expect.stringContaining(
-      'on 2 cores, Z80, 8 GiB, Node.js 20.1.0. Althing misses some of its goals in: [Queues](docs/headlines.md#queues). ',
+      'at least 3 rounds. `npm run headline` ran all clients and servers on one machine: 2 cores, Z80, 8 GiB, Node.js 20.1.0. Althing misses some of its goals in: [Queues](docs/headlines.md#queues). ',
     ),
   ])
-  expect(readmeTable(titles, {}, 'en')).toContain(': wait | spinning | not measured yet | not measured yet |')
+  expect(readmeTable(titles, {}, 'en')).toContain(
+    ': wait | Althing | not measured yet | not measured yet | |',
+  )
+})
+
+test('the README shows only medians, and only from the machine and Node.js of its newest run', () => {
+  const demo = { title: { en: 'Demo', zh: '演示' }, highlight: () => ({ en: 'It is fast.', zh: '很快。' }) }
+  const shown = (locks: Run, other: Run) =>
+    readmeTable({ ...titles, demo }, { locks: { run: locks }, demo: { run: other } }, 'en').match(
+      /9 s|fast|Node\.js \d+/g,
+    )
+  const { rounds: _, ...single } = run
+  const later = (change: object): Run => ({
+    ...run,
+    date: '2026-03-04',
+    machine: { ...run.machine, ...change },
+  })
+  expect(shown(later({}), single)).toEqual(['9 s', 'fast', 'Node.js 20'])
+  expect(shown(later({ node: '26.1.0' }), single)).toEqual(['9 s', 'Node.js 26'])
+  expect(shown(run, later({ cores: 4 }))).toEqual(['fast', 'Node.js 20'])
+  expect(shown(single, single)).toEqual(['fast', 'Node.js 20'])
 })
 
 test('the README features at most six blocks', () => {
@@ -64,7 +91,7 @@ test('the README features at most six blocks', () => {
 
 test('the Chinese table has the same figures', () => {
   expect(readmeTable(titles, { locks: { run: { ...run, load: 'busy' } } }, 'zh')).toContain(
-    '| [公平锁](docs/headlines.md#fair-locks)：等待（机器繁忙） | 自旋 | 1 s / 9 s | 3 s / 7 s |',
+    '| [公平锁](docs/headlines.md#fair-locks)：等待（机器繁忙） | Althing | 1 s | 3 s | |\n| | 自旋 | 9 s | 7 s | |',
   )
 })
 
@@ -92,7 +119,7 @@ test('a failure is shown beside the older figures until a run succeeds', () => {
   const { folder } = checkout()
   const failed = renewed({ locks: { run } }, 'locks', { failedOn: '2026-03-04' })
   const pages = pagesOf(folder, titles, failed)
-  expect(pages['README.md']).toContain('wait (the run of 2026-03-04 failed) | spinning | 1 s / 9 s')
+  expect(pages['README.md']).toContain('wait (the run of 2026-03-04 failed) | Althing | 1 s')
   expect(pages['docs/headlines.md']).toContain('**The run of 2026-03-04 failed.**')
   expect(renewed(failed, 'locks', { run })).toEqual({ locks: { run } })
 })
@@ -100,7 +127,9 @@ test('a failure is shown beside the older figures until a run succeeds', () => {
 test('saving changes only the text between the markers, and keeps a cell in its column', () => {
   const { folder, read } = checkout()
   const figures: Figures = {
-    locks: { run: { ...run, rows: [{ what: 'wait, 1 caller', rivals: [], ours: "a|b $& $'" }] } },
+    locks: {
+      run: { ...run, rows: [{ what: 'wait, 1 process, 1 at a time', rivals: [], ours: "a|b $& $'" }] },
+    },
   }
   save(folder, titles, figures)
   const first = read('README.md')

@@ -1,13 +1,14 @@
-import type { Entry, Figures } from './figures.ts'
+import { isDeepStrictEqual } from 'node:util'
+import type { Entry, Figures, Run } from './figures.ts'
 import { type Featured, type Headline, meetsGoals, type Text } from './headline.ts'
 import type { Machine } from './machine.ts'
-import { callerCounts, manyCallers, rowName } from './throughput.ts'
+import { allDemands, demandsOf, demandText, rowName } from './throughput.ts'
 
 export type Titles = Readonly<Record<string, Pick<Headline, 'title' | 'featured' | 'highlight' | 'remark'>>>
 
 const english = {
   language: 'en' as keyof Text,
-  head: ['per second', 'rival', '1 caller: Althing / rival', `${manyCallers} callers: Althing / rival`],
+  unit: 'per second',
   notMeasured: 'not measured yet',
   failedOn: (date: string) => `the run of ${date} failed`,
   load: { idle: '', busy: 'busy machine', overloaded: 'overloaded machine' },
@@ -15,14 +16,17 @@ const english = {
   colon: ': ',
   comma: ', ',
   aside: (text: string) => ` (${text})`,
-  measuredOn: (machines: string) => `Measured by \`npm run headline\` on ${machines}. `,
+  medians: (rounds: number) => `The table shows medians and ranges of at least ${rounds} rounds. `,
+  oneRun: (link: string) => `${link}, one run`,
+  measuredOn: (machine: string) =>
+    `\`npm run headline\` ran all clients and servers on one machine: ${machine}. `,
   missed: (links: string) => `Althing misses some of its goals in: ${links}. `,
   more: '[All results and methods](docs/headlines.md)',
 }
 
 const chinese: typeof english = {
   language: 'zh',
-  head: ['每秒次数', '对手', '1 个调用方：Althing / 对手', `${manyCallers} 个调用方：Althing / 对手`],
+  unit: '每秒次数',
   notMeasured: '尚未测量',
   failedOn: (date) => `${date} 的运行失败`,
   load: { idle: '', busy: '机器繁忙', overloaded: '机器过载' },
@@ -30,7 +34,9 @@ const chinese: typeof english = {
   colon: '：',
   comma: '，',
   aside: (text) => `（${text}）`,
-  measuredOn: (machines) => `由 \`npm run headline\` 测得，环境：${machines}。`,
+  medians: (rounds) => `表中是至少 ${rounds} 轮的中位数和范围。`,
+  oneRun: (link) => `${link}，单次运行`,
+  measuredOn: (machine) => `由 \`npm run headline\` 测得，客户端和服务器都在同一台机器上：${machine}。`,
   missed: (links) => `以下各项有未达到的目标：${links}。`,
   more: '[全部数据和方法](docs/headlines.md)',
 }
@@ -43,32 +49,55 @@ export function readmeTable(titles: Titles, figures: Figures, language: keyof Te
   const rows: string[][] = []
   const highlights: string[] = []
   const missed: string[] = []
-  const machines = new Set<string>()
+  const shown = comparableRuns(titles, figures)
   for (const [name, { title, featured = [], highlight }] of Object.entries(titles)) {
     const entry = figures[name] ?? {}
     const link = `[${title[language]}](docs/headlines.md#${title.en.toLowerCase().replaceAll(' ', '-')})`
-    rows.push(...featured.map((each) => rowOf(link, each, entry, words)))
-    if (entry.run === undefined) continue
-    if (highlight !== undefined) highlights.push(highlight(entry.run)[language])
-    if (featured.length > 0 || highlight !== undefined) machines.add(machineText(entry.run.machine, words))
-    if (!meetsGoals(entry.run)) missed.push(link)
+    const run = shown.get(name)
+    rows.push(...featured.flatMap((each) => pairOf(link, each, run, entry.failedOn, words)))
+    if (run && highlight) highlights.push(words.oneRun(link) + words.colon + highlight(run)[language])
+    if (entry.run && !meetsGoals(entry.run)) missed.push(link)
   }
-  const hardware = machines.size === 0 ? '' : words.measuredOn([...machines].join(' / '))
+  const head = [words.unit, '', ...allDemands.map((demand) => demandText(demand)[language])]
   const misses = missed.length === 0 ? '' : words.missed(missed.join(words.comma))
-  return [markdownTable([words.head, ...rows]), ...highlights, hardware + misses + words.more].join('\n\n')
+  const caption = conditionsOf([...shown.values()], words) + misses + words.more
+  return [markdownTable([head, ...rows]), ...highlights, caption].join('\n\n')
 }
 
-function rowOf(link: string, featured: Featured, { run, failedOn }: Entry, words: Words): string[] {
+/** The runs that one caption describes: those on the machine and Node.js of the newest. The table takes only medians. */
+function comparableRuns(titles: Titles, figures: Figures): Map<string, Run> {
+  const runs = Object.entries(titles).flatMap(([name, { featured, highlight }]) => {
+    const run = figures[name]?.run
+    return run && (highlight || (featured && run.rounds)) ? [[name, run] as const] : []
+  })
+  const [newest] = runs.map(([, run]) => run).sort((a, b) => b.date.localeCompare(a.date))
+  return new Map(runs.filter(([, { machine }]) => isDeepStrictEqual(machine, newest?.machine)))
+}
+
+function conditionsOf(runs: readonly Run[], words: Words): string {
+  if (runs[0] === undefined) return ''
+  const rounds = runs.flatMap((run) => run.rounds ?? [])
+  const medians = rounds.length === 0 ? '' : words.medians(Math.min(...rounds))
+  return medians + words.measuredOn(machineText(runs[0].machine, words))
+}
+
+/** Althing's row, and the rival's below it. */
+function pairOf(
+  link: string,
+  featured: Featured,
+  run: Run | undefined,
+  failedOn: Entry['failedOn'],
+  words: Words,
+): string[][] {
   const caveats = [run && words.load[run.load], failedOn && words.failedOn(failedOn)].filter(Boolean)
   const aside = caveats.length === 0 ? '' : words.aside(caveats.join(words.comma))
-  const rates = callerCounts.map((callers) => {
-    const row = run?.rows.find(({ what }) => what === rowName(featured, callers))
-    return row === undefined ? words.notMeasured : [row.ours, ...row.rivals].join(' / ')
+  const cells = allDemands.map((demand) => {
+    const row = run?.rows.find(({ what }) => what === rowName(featured, demand))
+    return row ?? { ours: demandsOf(featured).includes(demand) ? words.notMeasured : '', rivals: [] }
   })
   return [
-    link + words.colon + featured.what[words.language] + aside,
-    featured.rival[words.language],
-    ...rates,
+    [link + words.colon + featured.what[words.language] + aside, 'Althing', ...cells.map(({ ours }) => ours)],
+    ['', featured.rival[words.language], ...cells.map(({ rivals }) => rivals[0] ?? '')],
   ]
 }
 

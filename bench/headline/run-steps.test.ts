@@ -85,6 +85,11 @@ test("--table runs the headlines of the README's table", () => {
   expect(names).toEqual(['queue', 'workflows', 'actors', 'shared-cache', 'gateway'])
 })
 
+test('three rounds may be written, and fewer may be printed', () => {
+  expect(parseCommand(['--table', '--rounds', '3']).steps[0]?.args).toEqual(['--rounds', '3'])
+  expect(parseCommand(['store', '--rounds', '1']).writes).toBe(false)
+})
+
 test.each([
   ['cash', /"cash", but must be one of: .*cache/],
   ['--skip cash', /"cash", but must be one of/],
@@ -95,6 +100,8 @@ test.each([
   ['scheduler --seconds soon', /--seconds/],
   ['scheduler --slots 3,0', /--slots/],
   ['store --rounds 0', /--rounds/],
+  ['store --rounds 2 --write', /--rounds is 2, but must be at least 3/],
+  ['--table --rounds 1', /--rounds is 1, but must be at least 3/],
   ['tracing --overhead --write', /cannot go with --write/],
 ])('"%s" is refused before anything runs', (args, message) => {
   expect(() => parseCommand(args.split(' '))).toThrow(message)

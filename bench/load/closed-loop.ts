@@ -126,5 +126,5 @@ function keyOf(client: number, turn: number, { keysPerClient }: ClosedLoopReques
 }
 
 function setTimeoutAt<T>(atMs: number, read: () => T): Promise<T> {
-  return new Promise((resolve) => setTimeout(() => resolve(read()), atMs - performance.now()))
+  return new Promise((resolve) => setTimeout(() => resolve(read()), Math.max(0, atMs - performance.now())))
 }

@@ -12,22 +12,17 @@ const stalledMs = 60_000
 /** The processes on one queue. They stay from round to round, so that their code is warm. */
 export class Crew {
   readonly #target: QueueTarget
-  readonly #execPath: string
   readonly #members: BenchProcess<QueueCalls>[] = []
   #workers: BenchProcess<QueueCalls>[] = []
 
-  constructor(target: QueueTarget, execPath = process.execPath) {
-    this.#execPath = execPath
+  constructor(target: QueueTarget) {
     this.#target = target
   }
 
   /** Processes open one after the other, since the first may create tables. */
   async member(index = 0): Promise<BenchProcess<QueueCalls>> {
     while (this.#members.length <= index) {
-      const member = new BenchProcess<QueueCalls>(
-        new URL('./queue-process.js', import.meta.url),
-        this.#execPath,
-      )
+      const member = new BenchProcess<QueueCalls>(new URL('./queue-process.js', import.meta.url))
       this.#members.push(member)
       await member.ask('open', this.#target)
     }
@@ -42,6 +37,12 @@ export class Crew {
     await this.member(processes - 1)
     this.#workers = this.#members.slice(0, processes)
     await Promise.all(this.#workers.map((worker) => worker.ask('work', atOnce)))
+  }
+
+  /** Every worker's process adds single jobs. Resolves with their number. */
+  async add(seconds: number, inFlight: number): Promise<number> {
+    const added = await Promise.all(this.#workers.map((worker) => worker.ask('add', { seconds, inFlight })))
+    return added.reduce((sum, { jobs }) => sum + jobs, 0)
   }
 
   async done(): Promise<number> {

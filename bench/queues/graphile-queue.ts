@@ -8,7 +8,7 @@ export async function openGraphileQueue({ url, name, prefetch }: QueueTarget): P
   const worker =
     prefetch === undefined
       ? {}
-      : { localQueue: { size: prefetch }, completeJobBatchDelay: 0, failJobBatchDelay: 0 }
+      : { maxPoolSize: 25, localQueue: { size: prefetch }, completeJobBatchDelay: 0, failJobBatchDelay: 0 }
   return {
     add: (data) => utils.addJob('job', data),
     addMany: (all) => utils.addJobs(all.map((payload) => ({ identifier: 'job', payload }))),

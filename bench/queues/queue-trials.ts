@@ -44,7 +44,7 @@ const doingCold: Trial['run'] = async (crew) => {
 
 const addingAndDoing: Trial['run'] = async (crew, { seconds }) => {
   await crew.work(1, 50)
-  const { jobs } = await (await crew.member()).ask('add', { seconds, inFlight: 50 })
+  const jobs = await crew.add(seconds, 50)
   return [rateOf(await crew.stopAfter(jobs))]
 }
 

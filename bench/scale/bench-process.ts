@@ -11,8 +11,8 @@ export class BenchProcess<All extends Calls<All>> {
   readonly #waiting: { resolve(reply: unknown): void; reject(error: Error): void }[] = []
 
   /** `program`: a module that calls {@link answerParent}. */
-  constructor(program: URL, execPath = process.execPath) {
-    this.#child = fork(program, { execPath })
+  constructor(program: URL) {
+    this.#child = fork(program)
     this.#child.on('message', (answer: Answer) => {
       const asked = this.#waiting.shift()
       if ('failure' in answer) asked?.reject(new Error(answer.failure))

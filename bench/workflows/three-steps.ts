@@ -5,7 +5,7 @@ const stepNames = ['reserve', 'charge', 'ship']
 
 /** The same workflow on Althing and DBOS. */
 export async function openThreeSteps(althing: Althing, url: string) {
-  const { run, stop } = await launchDbos(url, { systemDatabasePoolSize: 20 })
+  const { run, stop } = await launchDbos(url)
   return { ours: ourThreeSteps(althing), peer: run, [Symbol.asyncDispose]: stop }
 }
 
@@ -17,13 +17,19 @@ export function ourThreeSteps({ transactions }: Althing) {
 }
 
 /** DBOS runs the workflow in its caller, without a queue, which is its fastest mode. */
-export async function launchDbos(url: string, config: Partial<DBOSConfig>) {
+export async function launchDbos(url: string, config: Partial<DBOSConfig> = {}) {
   const { DBOS } = await import('@dbos-inc/dbos-sdk')
   const workflow = async (): Promise<void> => {
     for (const name of stepNames) await DBOS.runStep(async () => 1, { name })
   }
   const run = DBOS.registerWorkflow(workflow, { name: 'order' })
-  DBOS.setConfig({ name: 'bench', systemDatabaseUrl: url, logLevel: 'error', ...config })
+  DBOS.setConfig({
+    name: 'bench',
+    systemDatabaseUrl: url,
+    systemDatabasePoolSize: 20,
+    logLevel: 'error',
+    ...config,
+  })
   await DBOS.launch()
   return { run: () => run(), stop: () => DBOS.shutdown() }
 }

@@ -13,7 +13,7 @@ const featured: Featured = {
 export const actorsHeadline: Headline = {
   title: { en: 'Actors', zh: 'Actor' },
   featured: [featured],
-  minutes: 2.3,
+  minutes: 1.1,
   ...withRounds(defaultRounds, measureActors),
 }
 

@@ -12,7 +12,7 @@ const featured: Featured = {
 export const sharedCacheHeadline: Headline = {
   title: { en: 'Cache', zh: '缓存' },
   featured: [featured],
-  minutes: 2.2,
+  minutes: 1,
   ...withRounds(defaultRounds, measureReads),
 }
 

@@ -14,7 +14,7 @@ const featured: Featured = {
 export const gatewayHeadline: Headline = {
   title: { en: 'Gateway', zh: '网关' },
   featured: [featured],
-  minutes: 2.2,
+  minutes: 1,
   ...withRounds(defaultRounds, measureGateway),
 }
 

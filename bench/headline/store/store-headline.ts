@@ -17,7 +17,7 @@ const connectionCounts = [1, 4, 16]
 export const storeHeadline: Headline = {
   title: { en: 'Store', zh: '存储' },
   featured: [featured],
-  minutes: 2.7,
+  minutes: 1.6,
   ...withRounds(defaultRounds, measureStore),
 }
 

@@ -224,8 +224,11 @@ class Field {
         return switched([new URL(this.#advertisements).host], (by) => {
           this.#advertisementMs = by
         })
-      case 'network':
-        return switched(['gateway', id], (by) => link.lose(() => by > 0 && random.float() < lostShare))
+      case 'network': {
+        // The number of packets varies, and must not change which faults follow.
+        const losses = new SeededRandom(ms)
+        return switched(['gateway', id], (by) => link.lose(() => by > 0 && losses.float() < lostShare))
+      }
       case 'lock':
         return {
           cause,
