@@ -6,6 +6,7 @@ import type { TxnMutation } from '../../core/model/txn.ts'
 import type { StoreCommand } from '../../core/model/types.ts'
 import { numberedRange, type Numbering } from '../../core/model/wide-txn.ts'
 import type { Right, RightSet } from './grants.ts'
+import { raiseKey } from '../../core/contracts/revision-skips.ts'
 
 /** The keys of a lease, as applied; undefined: there is no such lease. */
 export type KeysOfLease = (lease: number) => readonly ByteString[] | undefined
@@ -33,6 +34,8 @@ export function authorizeCommand(rights: RightSet, command: StoreCommand, keysOf
       }
       return
     case 'compact':
+      // A role that may migrate into the store needs nothing more.
+      if (command.isSkip === true) return needRange(rights, 'write', { key: raiseKey })
       return needAny(rights, 'admin')
     case 'openSession':
     case 'closeSession':

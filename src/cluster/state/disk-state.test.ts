@@ -9,6 +9,7 @@ import type { StoreMutation } from '../../core/model/types.ts'
 import type { LocalStore, LocalStoreOptions } from '../../engines/local/local-store.ts'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
+import { revisionSkips } from '../../core/contracts/revision-skips.ts'
 
 const cacheBytes = 16 * 1024
 const everything = { key: '\u0000', end: null }
@@ -63,6 +64,7 @@ function draw(
   if (leases.length > 0 && random.chance(0.01)) return { type: 'revokeLease', lease: random.pick(leases) }
   if (random.chance(0.02))
     return { type: 'compact', revision: random.integer(model.compactRevision || 1, model.revision) }
+  if (model.revision % 97 === 0) return { type: 'compact', revision: model.revision + 2e10, isSkip: true }
   const first = random.integer(0, 300)
   const puts = Array.from({ length: random.integer(1, 8) }, (_, i): Operation => {
     return {
@@ -128,6 +130,8 @@ describe('a store that outgrows its cache', () => {
           inFlight = mutation
           if (mutation.type === 'txn') await store.txn(mutation)
           else if (mutation.type === 'grantLease') await store.grantLease(mutation)
+          else if (mutation.type === 'compact' && mutation.isSkip)
+            await revisionSkips.get(store)?.(mutation.revision, Infinity)
           else if (mutation.type === 'compact') await store.compact(mutation.revision)
           else await store.revokeLease(mutation.lease)
           apply(mutation)

@@ -1,4 +1,10 @@
-import { AlthingError, invalidArgument, type Outcome } from '../../core/contracts/errors.ts'
+import {
+  AlthingError,
+  invalidArgument,
+  isAlthingError,
+  type Outcome,
+  refusal,
+} from '../../core/contracts/errors.ts'
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
 import type {
   CallOptions,
@@ -15,6 +21,9 @@ import { isReadOnly, type TxnMutation } from '../../core/model/txn.ts'
 import type { StoreMutation, StoreReply } from '../../core/model/types.ts'
 import { validateMutation } from '../../core/model/validate.ts'
 import { unwrapReply } from './unwrap-reply.ts'
+
+/** Release 0.3 cannot read a skip, so it is written only for gaps as large as a failover or restore leaves. */
+const minSkip = 500_000_000
 
 /** A base class that turns a store's write methods into commands. Each engine decides how to commit them. */
 export abstract class CommandStore {
@@ -58,6 +67,22 @@ export abstract class CommandStore {
   async compact(revision: number, options: CallOptions = {}): Promise<{ readonly compactRevision: number }> {
     const reply = unwrapReply(await this.mutate({ type: 'compact', revision }, options), 'compact')
     return { compactRevision: reply.compactRevision }
+  }
+
+  /** @internal The entry in `revisionSkips` of an engine that runs the store model. */
+  protected async skipTo(revision: number, gap: number): Promise<void> {
+    if (gap < minSkip) return
+    const reply = await this.mutate({ type: 'compact', revision, isSkip: true }, {}).catch(
+      (error: unknown) => {
+        // That is how an older node answers a format that it does not know.
+        if (!isAlthingError(error, 'corrupt')) throw error
+        throw refusal(
+          'incompatible-peer',
+          `the target cannot skip revisions: ${error.message}. Upgrade its nodes first`,
+        )
+      },
+    )
+    unwrapReply(reply, 'compact')
   }
 }
 

@@ -15,8 +15,8 @@ import { type GroupId, isGroupId } from '../replication/group-id.ts'
  */
 const frameVersion = 2
 
-/** What this node speaks, as its greeting says. From version 4 on a group may hold another model than a store, and run another protocol than raft. From 5 on a log may hold bulk transactions, and from 6 on wide ones. */
-export const peerVersion = 6
+/** What this node speaks, as its greeting says. From version 4 on a group may hold another model than a store, and run another protocol than raft. From 5 on a log may hold bulk transactions, from 6 on wide ones, and from 7 on skips of revisions. */
+export const peerVersion = 7
 /** The oldest that it understands. */
 export const peerVersionMin = 3
 

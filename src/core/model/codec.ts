@@ -27,9 +27,12 @@ import { type Numbering, wideLimits } from './wide-txn.ts'
  * A log is read by later versions of the program: a change of the form takes a new format byte, and the old one stays readable. Format 2 is format 1
  * with more types; a command is written in the oldest format that has its type, so that what members of the previous version can read is written so that they can.
  * Format 3 is in `bulk-txn.ts`. Format 4 is a wide transaction: that of format 1, followed by its numberings.
+ * Format 5 is a `compact` with `isSkip`.
  */
 const formats = [1, 2]
 const wideFormat = 4
+export const skipFormat = 5
+export const skipPeerVersion = 7
 
 const txnCode = 2
 const formedTypes = typesByCode(0)
@@ -66,7 +69,8 @@ export function encodeMutation(mutation: StoreMutation, stamp: SessionStamp): Ui
 function beginCommand(command: StoreCommand | StoreMutation): BinaryWriter {
   const writer = new BinaryWriter(bytesExpected(command))
   const { type } = command
-  writer.byte(type === 'txn' && command.numberings !== undefined ? wideFormat : formatOf(type))
+  if (type === 'compact' && command.isSkip === true) writer.byte(skipFormat)
+  else writer.byte(type === 'txn' && command.numberings !== undefined ? wideFormat : formatOf(type))
   writer.byte(type === 'txn' ? txnCode : commandForms[type].codes[0])
   return writer
 }
@@ -75,18 +79,19 @@ function beginCommand(command: StoreCommand | StoreMutation): BinaryWriter {
 export function decodeCommand(bytes: Uint8Array, values: ValuesAre = 'copies'): StoreCommand {
   const reader = new BinaryReader(bytes, 'a store command', values)
   const format = reader.byte()
-  if (!formats.includes(format))
+  const isSkip = format === skipFormat && bytes[1] === commandForms.compact.codes[0]
+  if (!isSkip && !formats.includes(format))
     throw reader.corrupt(`has format ${format}, but this program reads ${formats.join(' and ')}`)
   const code = reader.byte()
   const type = code === txnCode ? 'txn' : formedTypes[code]
   if (type === undefined) throw reader.corrupt(`has an unknown type ${code}`)
-  if (formatOf(type) !== format)
+  if (!isSkip && formatOf(type) !== format)
     throw reader.corrupt(
       `is damaged: its header declares format ${format}, but a ${type} command is never encoded in that format`,
     )
   const command = type === 'txn' ? readTxn(reader) : readFormed(reader, type)
   reader.end()
-  return command
+  return isSkip && command.type === 'compact' ? { ...command, isSkip } : command
 }
 
 /** As {@link decodeCommand}, for the log of a cluster's store, which alone takes wide transactions. */

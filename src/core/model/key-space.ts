@@ -1,7 +1,7 @@
 import { assert } from '../base/assert.ts'
 import { BTree } from '../base/btree.ts'
 import type { ByteString } from '../base/bytes.ts'
-import { AlthingError, refusal } from '../contracts/errors.ts'
+import { AlthingError, invalidArgument, refusal } from '../contracts/errors.ts'
 import type { KeyRange, KeyValue, LeaseId, RangeReply, RangeRequest, WatchEvent } from '../contracts/store.ts'
 import { storeLimits } from '../contracts/store.ts'
 import { History, type RevisionChanges } from './history.ts'
@@ -17,6 +17,8 @@ import type { VersionMap, VersionReader } from './version-map.ts'
 
 export { eventKey, eventRevision, isInRange, keyValueBytes, rangeEnd } from './key-span.ts'
 
+/** Leaves half of the safe integers for later writes. */
+const maxSkippedRevision = 2 ** 52
 const sampledKeys = 16
 /** Finding and deleting a key takes about as long as reading this much. */
 const seekBytes = 2_048
@@ -241,6 +243,14 @@ export class KeySpace {
     if (revision <= this.#compactRevision) return
     this.history.compact(revision)
     this.#compactRevision = revision
+  }
+
+  /** Drops the history, which can have no gaps. A revision that was already reached changes nothing. */
+  skipTo(revision: number): void {
+    if (revision > maxSkippedRevision) throw invalidArgument('revision', revision, 'at most 2^52')
+    if (revision <= this.#revision) return
+    this.#revision = revision
+    this.compact(revision)
   }
 
   freeze(): FrozenKeySpace {

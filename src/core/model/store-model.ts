@@ -368,7 +368,7 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
       case 'revokeLease':
         return this.#revokeLease(mutation.lease)
       case 'compact':
-        return this.#compact(mutation.revision)
+        return this.#compact(mutation.revision, mutation.isSkip)
       case 'closeSession':
         return { reply: { ok: true, type: 'closeSession' }, change: undefined }
     }
@@ -431,9 +431,10 @@ export class StoreModel implements Model<StoreCommand, StoreReply>, StoreReader,
     return { ended, record: this.#keys.commit() }
   }
 
-  #compact(revision: number): Applied {
+  #compact(revision: number, isSkip = false): Applied {
     const before = this.compactRevision
-    this.#keys.compact(revision)
+    if (isSkip) this.#keys.skipTo(revision)
+    else this.#keys.compact(revision)
     const compactRevision = this.compactRevision
     const reply: StoreReply = { ok: true, type: 'compact', compactRevision }
     return {

@@ -70,7 +70,10 @@ export type StoreMutation =
        */
       readonly numberings?: readonly Numbering[]
     }
-  | FormedCommand<typeof mutationForms>
+  | (FormedCommand<typeof mutationForms> & {
+      /** For `compact`: a store that has not reached the revision skips ahead to it. */
+      readonly isSkip?: true
+    })
 
 /**
  * The reply to a command. A rejected command changes nothing; its error is the same on every replica and is

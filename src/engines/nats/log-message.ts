@@ -1,6 +1,7 @@
 import { bytes as view, list, record, uint, union, type ValueOf } from '../../core/contracts/binary-format.ts'
 import { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'
 import { refusal } from '../../core/contracts/errors.ts'
+import { skipFormat } from '../../core/model/codec.ts'
 
 /**
  * The form of a message of the log:
@@ -8,7 +9,7 @@ import { refusal } from '../../core/contracts/errors.ts'
  *     magic (2 bytes) | format (1 byte) | writer (8 bytes) | number | items
  *
  * Every process that opens the store reads all that others have written: a change of the form, or of the form of a command in it, takes a new format, which older
- * programs refuse to pass over.
+ * programs refuse to pass over. A message with a skip of revisions has that command's format.
  */
 const magic = [0xa7, 0x4c] as const
 const format = 1
@@ -43,7 +44,9 @@ export interface WriterMessage {
 export function encodeMessage({ writer, number, items }: WriterMessage): Uint8Array {
   const output = new BinaryWriter(messageOverheadBytes + bytesOf(items))
   for (const byte of magic) output.byte(byte)
-  output.byte(format)
+  output.byte(
+    items.some((item) => item.kind === 'command' && item.data[0] === skipFormat) ? skipFormat : format,
+  )
   output.raw(Buffer.from(writer, 'hex'))
   output.uint(number)
   itemList.write(output, items)
@@ -53,7 +56,7 @@ export function encodeMessage({ writer, number, items }: WriterMessage): Uint8Ar
 /** `undefined` for bytes that are no message of ours. Throws `incompatible-peer` for a later format, and `corrupt` for what is not well formed. */
 export function decodeMessage(data: Uint8Array): WriterMessage | undefined {
   if (data[0] !== magic[0] || data[1] !== magic[1]) return undefined
-  if (data[2] !== format) {
+  if (data[2] !== format && data[2] !== skipFormat) {
     throw refusal(
       'incompatible-peer',
       `the NATS stream has a message of format ${String(data[2])}, but this release reads format ${format}: a newer Althing writes to this store, so upgrade this process`,

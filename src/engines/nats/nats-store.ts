@@ -40,6 +40,7 @@ import { problemOfWatch } from '../../cluster/store/watch-validation.ts'
 import { StoreCopy, type StoreCopyOptions } from './store-copy.ts'
 import type { Abandon } from './log-writer.ts'
 import type { SharedLog } from './shared-log.ts'
+import { revisionSkips } from '../../core/contracts/revision-skips.ts'
 
 export interface LogStoreOptions extends Omit<StoreCopyOptions, 'world' | 'log'> {
   /** The guarantees that the store provides. */
@@ -89,6 +90,7 @@ export class NatsStore extends CommandStore implements Store {
 
   private constructor(world: World, log: SharedLog, options: LogStoreOptions) {
     super()
+    revisionSkips.set(this, this.skipTo.bind(this))
     const { capabilities, renewal, broadcast, openLog, timeoutMs = defaultTimeoutMs } = options
     this.capabilities = capabilities
     if (renewal !== undefined) this.renewal = renewal

@@ -3,6 +3,7 @@ import { peerVersion } from '../../cluster/transport/message-codec.ts'
 import { type Finding, ok, warning } from './finding.ts'
 import { leaderAmong, type MemberAnswer } from './member-answer.ts'
 import type { ProcessVersion } from './process-versions.ts'
+import { widePeerVersion } from '../../core/model/wide-txn.ts'
 
 const finishUpgrade = 'finish the upgrade: run the same version everywhere (docs/operations/upgrades.md)'
 const maxNamed = 10
@@ -49,8 +50,9 @@ function versionPhrase(reported: string | null): string {
 /** Members that greet with an older version of the messages: until they are upgraded the cluster keeps to what they understand. */
 function wireFinding(members: readonly MemberAnswer[]): Finding[] {
   const known = leaderAmong(members)
+  // Later versions add only what a migration needs, and it names the nodes itself.
   const old = (known?.members ?? []).filter(
-    ({ protocol }) => protocol !== undefined && protocol < peerVersion,
+    ({ protocol }) => protocol !== undefined && protocol < widePeerVersion,
   )
   if (old.length === 0) return []
   const list = old.map(({ id, protocol }) => `node ${id} version ${protocol}`).join(', ')

@@ -5,8 +5,6 @@ import type { ByteString } from '../../core/base/bytes.ts'
 
 /** Where a migration writes down what it has done, on both sides. It is moved with no other key. */
 export const markerKey: ByteString = '\u0001althing/migration'
-/** Written to again and again, so that the revision of the new store passes that of the old one. */
-export const raiseKey: ByteString = '\u0001althing/migration-revision'
 /** In the new store: which blobs have been copied. */
 export const receiptsPrefix: ByteString = '\u0001althing/migration-blobs/'
 

@@ -20,7 +20,6 @@ import {
   encodeMarker,
   type Marker,
   markerKey,
-  raiseKey,
   type SourceMarker,
   type TargetMarker,
 } from './marker.ts'
@@ -32,7 +31,7 @@ import { TargetWriter } from './target-writer.ts'
 import type { TopicsPass, LogMover } from './log-mover.ts'
 import { declared } from '../../blocks/declared.ts'
 import { forwardingNote, sealBefore, setSeals } from './sealing.ts'
-import { revisionSkips } from '../../core/contracts/revision-skips.ts'
+import { raiseKey, revisionSkips } from '../../core/contracts/revision-skips.ts'
 import { readSeals, type Seals } from '../../core/contracts/seals.ts'
 
 /** Options for {@link Migration.begin} and {@link Migration.plan}. */
@@ -477,7 +476,8 @@ export class Migration {
     let revision = await this.#newestRevision(to)
     const skip = revisionSkips.get(to)
     while (revision <= past && signal?.aborted !== true) {
-      if (skip !== undefined && past - revision > minSkip) await patiently(world, signal, () => skip(past))
+      if (skip !== undefined && past - revision > minSkip)
+        await patiently(world, signal, () => skip(past, past - revision))
       const count = Math.min(raisingAtOnce, past - revision + 1)
       const put: Operation = { op: 'put', key: raiseKey, value: new Uint8Array(0) }
       revision = Math.max(...(await Promise.all(Array.from({ length: count }, () => ask([put])))))
@@ -526,8 +526,8 @@ async function assertReachable({ from, to, world }: MigrationOptions): Promise<v
   if (revision <= maxGap || revision - (await revisionOf(to)) <= maxGap) return
   throw refusal(
     'conflict',
-    `the target cannot reach the source's revision ${revision}, which has skipped ahead. Back up the empty target, ` +
-      `and create it again with \`althing restore --bump-revision ${revision}\`. PostgreSQL and Redis need no such step`,
+    `the target cannot reach the source's revision ${revision} by writes. For etcd, save a snapshot of the target, ` +
+      `restore it with \`etcdutl snapshot restore --bump-revision ${revision} --mark-compacted\`, and migrate again`,
   )
 }
 

@@ -1,0 +1,49 @@
+import { expect, test } from 'vitest'
+import { openLocalStore } from '../../blocks/open-stores.ts'
+import {
+  get,
+  greetingAs,
+  GrowingCluster,
+  put,
+  sleep,
+} from '../../cluster/node/growing-cluster.test-support.ts'
+import { simulate } from '../../core/block/test-bed.test-support.ts'
+import { revisionSkips } from '../../core/contracts/revision-skips.ts'
+import { Migration } from './migration.ts'
+
+const gap = 20_000_000_000
+
+test('a cluster skips once every member can, and a member that was down follows', async () => {
+  let isOld = true
+  const cluster = new GrowingCluster(2, 3, {}, (_, world) => (isOld ? greetingAs(6, world) : world))
+  await cluster.client(async (world) => {
+    const [from, to] = [await openLocalStore({ world }), cluster.store(world)]
+    await revisionSkips.get(from)?.(gap, gap)
+    await put(from, 'kept', 'yes')
+    const migrate = async () => await (await Migration.begin({ from, to, world })).cutOver()
+    await expect(migrate()).rejects.toThrow('Upgrade them first')
+    isOld = false
+    for (const id of [1, 2, 3]) cluster.processOf(id).restart()
+    await sleep(world, 10_000)
+    cluster.processOf(3).crash()
+    expect((await migrate()).newRevision).toBeGreaterThan(gap)
+    for (const id of [1, 2, 3]) cluster.processOf(id).restart()
+    await sleep(world, 10_000)
+    expect(await get(to, 'kept')).toBe('yes')
+    expect(cluster.running.map(({ host }) => host.model.revision > gap)).toEqual([true, true, true])
+  })
+})
+
+test('a skip never goes back, and is not written for a gap that writes can close', () =>
+  simulate(async ({ world }) => {
+    const store = await openLocalStore({ world })
+    const { model } = store.host
+    const skip = (revision: number) => revisionSkips.get(store)?.(revision, revision)
+    await skip(10_000_000)
+    expect(model.revision).toBe(1)
+    await skip(gap)
+    await put(store, 'a', '1')
+    for (const revision of [gap / 2, gap + 1]) await skip(revision)
+    await expect(skip(Number.MAX_SAFE_INTEGER)).rejects.toMatchObject({ code: 'invalid-argument' })
+    expect([model.revision, model.compactRevision]).toEqual([gap + 1, gap])
+  }))
