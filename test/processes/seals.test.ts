@@ -3,17 +3,18 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type Althing, open } from 'althing'
 import { Migration } from 'althing/migration'
-import { Redis } from 'ioredis'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { EtcdServers, etcdUnavailable } from '../engines/servers/etcd-servers.ts'
 import { NatsServers, natsUnavailable } from '../engines/servers/nats-servers.ts'
 import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
 import { RedisServer, redisUnavailable, syncsAlways } from '../engines/servers/redis-server.ts'
-import { reservePorts } from '../engines/servers/reserve-ports.ts'
 import { Child, killAllChildren } from './support/child.ts'
 import { NodeCluster } from './support/node-cluster.ts'
-import { buildPreviousRelease } from './support/previous-release.ts'
+import { cachedRelease } from './support/previous-release.ts'
 import { removeScratchFolders, scratchFolder } from './support/scratch-folder.ts'
+import { dump, newDatabase, restore } from '../engines/restore/incidents.ts'
+import { NodeOfRelease } from '../compatibility/node-of-release.ts'
+import { KafkaServers } from '../engines/servers/kafka-servers.ts'
 
 afterAll(() => killAllChildren().then(removeScratchFolders))
 
@@ -69,6 +70,7 @@ test.for([...servers, ...others])(
     const { world } = next
     await using first = await open(url, options)
     expect(await write(first)).toEqual(['written'])
+    if (name === 'PostgreSQL') await first.topics.topic('t').trim({ offsets: { 0: 1 } })
     await (
       await Migration.begin({ from: first.raw, to: next.raw, world, seal: "the 'new' $$ place" })
     ).cutOver()
@@ -94,7 +96,7 @@ test.for(servers)(
   { tags: 'long' },
   async ([, missing, start], { skip }) => {
     if (missing !== undefined) skip(missing)
-    const release = await buildPreviousRelease(scratchFolder('release'), '90648135')
+    const release = await cachedRelease('90648135')
     if ('missing' in release) return skip(release.missing)
     const previous = (await import(pathToFileURL(release.entry).href)) as { open: typeof open }
     const url = await start()
@@ -128,65 +130,126 @@ test.skipIf(postgresUnavailable())(
   },
 )
 
-const gap = 20_000_000_000
-
-async function skippedRedis(): Promise<string> {
-  const redis = await urlOf(RedisServer.start(syncsAlways))
-  await (await open(redis)).close()
-  const client = new Redis(redis)
-  await client.hset('{althing}:meta', { revision: gap, compacted: gap, purged: gap })
-  client.disconnect()
-  return redis
+/** With the key `kept`. */
+async function restoredPostgres(): Promise<string> {
+  const server = await PostgresServer.start()
+  onTestFinished(() => server.stop())
+  await using althing = await open(server.url, options)
+  await althing.store.put('kept', 1)
+  return restore(await newDatabase(server), dump(server.url))
 }
 
-test('a store whose revision has skipped ahead moves to Redis, and on to PostgreSQL', async ({ skip }) => {
-  const missing = postgresUnavailable() ?? redisUnavailable()
-  if (missing !== undefined) skip(missing)
-  const redis = await skippedRedis()
-  await using first = await open(redis, options)
-  await using second = await open(`${redis}?prefix=second`, options)
-  await using third = await open(await urlOf(PostgresServer.start()), options)
-  await first.store.put('kept', 1)
-  for (const [from, to] of [
-    [first, second],
-    [second, third],
-  ] as const) {
-    const watch = to.raw.watch({ key: 'kept' })
-    const batches = watch[Symbol.asyncIterator]()
+async function tokenOf({ locks }: Althing): Promise<number> {
+  await using lock = await locks.acquire('l')
+  return lock.token
+}
+
+const lacksServers = [...servers, ...others].some(([, missing]) => missing !== undefined)
+const keysOnly = { withoutTopics: true, withoutBlobs: true }
+
+test.skipIf(lacksServers)('a restored dump moves from engine to engine, and its tokens rise', async () => {
+  const [source, redis, cluster, etcd, nats] = await Promise.all([
+    restoredPostgres(),
+    servers[1][2](),
+    servers[3][2](),
+    others[0][2](),
+    others[1][2](),
+  ])
+  let from = await open(source, options)
+  onTestFinished(() => from.close())
+  await using plain = await open(etcd, options)
+  const move = { ...keysOnly, world: plain.world }
+  await expect(Migration.plan({ ...move, from: from.raw, to: plain.raw })).rejects.toThrow(
+    /etcdutl .* --bump-revision \d{11}/,
+  )
+  for (const url of [newFolder(), nats, cluster, `${cluster}?shards=s`, redis, `${source}?schema=next`]) {
+    const token = await tokenOf(from)
+    await using to = await open(url, options)
+    const batches = to.raw.watch({ key: 'kept' })[Symbol.asyncIterator]()
     await batches.next()
-    const report = await (await Migration.begin({ from: from.raw, to: to.raw, world: to.world })).cutOver()
-    expect(report.newRevision).toBeGreaterThan(Math.max(gap, report.revision))
-    expect(((await batches.next()).value as { revision: number }).revision).toBeGreaterThanOrEqual(gap)
-    watch.close()
-    expect((await to.store.get('kept'))?.value).toBe(1)
-    expect(await write(to)).toEqual(['written'])
+    await (await Migration.begin({ ...move, from: from.raw, to: to.raw })).cutOver()
+    expect(((await batches.next()).value as { revision: number }).revision, url).toBeGreaterThanOrEqual(token)
+    await Promise.all([from.close(), to.close()])
+    from = await open(url, options)
+    expect((await from.store.get('kept'))?.value, url).toBe(1)
+    expect(await tokenOf(from), url).toBeGreaterThan(token)
+    await from.queues.open('q').add(1)
   }
 })
 
-test('a cluster takes a store that has skipped ahead, once it is restored with a bump', async ({ skip }) => {
-  const missing = redisUnavailable()
-  if (missing !== undefined) skip(missing)
-  const [source, folder] = [await skippedRedis(), scratchFolder('bump')]
-  await run('put', 'kept', 'yes', '--url', source)
-  const empty = await urlOf(NodeCluster.startInsecure(1))
-  await using from = await open(source, options)
-  await using to = await open(empty, options)
-  await expect(Migration.begin({ from: from.raw, to: to.raw, world: to.world })).rejects.toThrow(
-    '--bump-revision 2000000000',
-  )
-  const [file, ports] = [join(folder, 'empty.backup'), await reservePorts(2)]
-  await run('backup', file, '--url', empty)
-  const flags = ['--members', `1=127.0.0.1:${ports[0]}`, '--bump-revision', `${gap}`, '--json']
-  const { clusterId } = JSON.parse(await run('restore', file, '--data', folder, ...flags))
-  const bumped = await NodeCluster.create(1, { cluster: clusterId, folder, ports })
-  onTestFinished(() => bumped.stop())
-  for (const member of bumped.members) member.start()
-  await bumped.ready()
-  await using last = await open(bumped.url, options)
-  await (await Migration.begin({ from: from.raw, to: last.raw, world: to.world })).cutOver()
-  expect(await run('get', 'kept', '--url', bumped.url)).toBe('yes')
-  expect(await write(last)).toEqual(['written'])
+test.skipIf(lacksServers)('0.3 refuses a skip that it cannot read', { tags: 'long' }, async ({ skip }) => {
+  const release = await cachedRelease('90648135')
+  if ('missing' in release) return skip(release.missing)
+  const previous = (await import(pathToFileURL(release.entry).href)) as { open: typeof open }
+  const source = await restoredPostgres()
+  for (const url of [newFolder(), await others[1][2]()]) {
+    await run('migrate', source, url, '--cut-over')
+    await expect(previous.open(url, options)).rejects.toThrow('format 5')
+  }
+  const cluster = await servers[3][2]()
+  await run('migrate', source, cluster, '--cut-over')
+  await using client = await previous.open(cluster, options)
+  expect(await tokenOf(client)).toBeGreaterThan(1e10)
+  const node = await NodeOfRelease.start(release.command, scratchFolder('node'))
+  await expect(run('migrate', source, node.url, '--cut-over')).rejects.toThrow('Upgrade')
 })
+
+/** The group's offset is past the old log's end, as after it has consumed from the new one. */
+async function moveTopics(url: string, kafka?: string): Promise<void> {
+  await using althing = await open(url, options)
+  await althing.topics.topic('t').publish(1)
+  if (kafka !== undefined) await run('migrate', url, kafka, '--cut-over', '--replace')
+  await althing.raw.txn({ then: [{ op: 'put', key: offsetKey, value: Buffer.from('{"offset":5}') }] })
+  if (kafka !== undefined) return
+  const value = Buffer.from('{"log":"moved to kafka:"}')
+  await althing.raw.txn({ then: [{ op: 'put', key: '\u0001althing/migration-seal', value }] })
+}
+
+let kafkaServers: Promise<KafkaServers> | undefined
+afterAll(async () => await (await kafkaServers)?.stop())
+
+const offsetKey = '/althing/topics/t/groups/g/offsets/0'
+
+async function expectGroupStops({ topics, raw }: Althing): Promise<void> {
+  await expect(topics.topic('t').consume('g')[Symbol.asyncIterator]().next()).rejects.toThrow(
+    'moved to kafka:',
+  )
+  expect(Buffer.from((await raw.range({ key: offsetKey })).kvs[0]?.value ?? []).toString()).toBe(
+    '{"offset":5}',
+  )
+}
+
+test.for([servers[3], others[1], others[2]])(
+  'a rollback without `log` leaves offsets alone on %s',
+  async ([, missing, start], { skip }) => {
+    if (missing !== undefined) skip(missing)
+    const url = await start()
+    await moveTopics(url)
+    await using althing = await open(url, options)
+    await expectGroupStops(althing)
+  },
+)
+
+test.for([servers[0], servers[1], servers[3], others[1]])(
+  'a rollback to 0.3 without `log` is refused on %s',
+  { tags: 'long' },
+  async ([name, missing, start], { skip }) => {
+    if (missing !== undefined) skip(missing)
+    const release = await cachedRelease('90648135')
+    if ('missing' in release) return skip(release.missing)
+    const previous = (await import(pathToFileURL(release.entry).href)) as { open: typeof open }
+    const url = await start()
+    await moveTopics(url, (await (kafkaServers ??= KafkaServers.start())).url)
+    await using althing = await previous.open(url, options)
+    const topic = althing.topics.topic('t')
+    await expect(topic.publish(2, { timeoutMs: 3_000 })).rejects.toThrow()
+    if (name === 'Redis') await expect(althing.topics.list({ timeoutMs: 3_000 })).rejects.toThrow()
+    else if (name !== 'NATS') await expectGroupStops(althing)
+    await run('unseal', url)
+    expect(await topic.publish(3)).toMatchObject({ offset: 1 })
+    expect((await topic.consume('g')[Symbol.asyncIterator]().next()).value).toMatchObject({ data: 1 })
+  },
+)
 
 test('config is set and read by command on a Redis that can lose writes', async ({ skip }) => {
   const missing = redisUnavailable()

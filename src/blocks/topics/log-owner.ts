@@ -3,7 +3,7 @@ import { putJson, recordIn } from '../../core/block/key-operations.ts'
 import { diverged } from '../../core/block/pairing.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import type { Log } from '../../core/contracts/log.ts'
-import { readSeals, sealedError, serverSeals } from '../../core/contracts/seals.ts'
+import { readSeals, sealedError } from '../../core/contracts/seals.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { writersPrefix } from './topic-keys.ts'
@@ -45,9 +45,9 @@ export async function isAdopted(store: Store, place: string): Promise<boolean> {
 
 /** Once the topics have moved without the store, its positions count in the new log. A reader of the old one would overwrite them. */
 export async function assertNotMoved(store: Store, call: CallOptions): Promise<void> {
-  // Elsewhere, a role may be denied the seal's key, and each denial is audited.
-  if (!serverSeals.has(store)) return
-  const seals = await readSeals(store, call)
+  // A cluster's nodes refuse the readers themselves, and would audit each denied read of the seal.
+  if (store.hasRole !== undefined) return
+  const seals = await readSeals(store, { ...call, consistency: 'serializable' })
   if (seals.log !== undefined && seals.log !== seals.store) throw sealedError(seals.log)
 }
 

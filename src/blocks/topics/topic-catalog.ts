@@ -11,6 +11,7 @@ import { assertNotMoved } from './log-owner.ts'
 import { sqlLogOf } from './sql-log.ts'
 import { settingsFrom } from './topic-options.ts'
 import type { TopicOptions } from './topic-types.ts'
+import { assertNothingUnmoved } from './unmoved-topic.ts'
 
 /** The topic settings that a caller requested. */
 export type WantedTopic = Pick<TopicOptions<never>, 'partitions' | 'retention' | 'compact' | 'create'>
@@ -22,7 +23,7 @@ const refreshMs = 10_000
 export class TopicCatalog {
   readonly #openLog: (() => Promise<Log>) | undefined
   readonly #world: World
-  readonly #owner: Store | undefined
+  readonly #user: { readonly store: Store; readonly isOwnLog: boolean } | undefined
   readonly #known = new Map<string, TopicSettings>()
   /** SQL transactions share one wait for each new topic. */
   readonly #creations = new Map<string, Promise<void>>()
@@ -32,9 +33,13 @@ export class TopicCatalog {
   /** Only on a shared log. */
   #refreshing: Promise<void> | undefined
 
-  /** `owner` is the store, if the log is its own. */
-  constructor(openLog: (() => Promise<Log>) | undefined, world: World, owner?: Store) {
-    this.#owner = owner
+  /** `user` is the store that keeps positions in the log. */
+  constructor(
+    openLog: (() => Promise<Log>) | undefined,
+    world: World,
+    user?: { store: Store; isOwnLog: boolean },
+  ) {
+    this.#user = user
     this.#openLog = openLog
     this.#world = world
   }
@@ -67,13 +72,15 @@ export class TopicCatalog {
   /** Fetches a topic's settings, creating it if allowed. Throws `not-found` or `conflict`. */
   async find(name: string, wanted: WantedTopic, call: CallOptions = {}): Promise<TopicSettings> {
     const log = await this.log()
-    if (this.#owner !== undefined) await assertNotMoved(this.#owner, call)
+    if (this.#user?.isOwnLog === true) await assertNotMoved(this.#user.store, call)
     if (log.shared !== undefined) this.#refreshing ??= detached(() => this.#keepRefreshing())
     const look = async (): Promise<TopicSettings | undefined> =>
       log.shared === undefined
         ? (await log.topics(call)).find((topic) => topic.name === name)
         : await log.shared.topic(name, call)
     let found = await look()
+    if (this.#user?.isOwnLog === false && !this.#known.has(name))
+      await assertNothingUnmoved({ ...this.#user, log }, name, found, call)
     if (found === undefined && wanted.create !== false) {
       await log.create(newTopic(name, wanted), call).catch(async (error: unknown) => {
         // A conflict means that another program was first, or that there is no room for more partitions.

@@ -71,7 +71,7 @@ export class TopicService extends Service {
     this.#catalog = new TopicCatalog(
       openLog && (async () => ownedLog(store, world, await openLog())),
       world,
-      this.#isOwnLog ? store : undefined,
+      { store, isOwnLog: this.#isOwnLog },
     )
     this.#transactions = new Transactions({
       store,

@@ -7,9 +7,9 @@ import { openNatsLog } from './open-nats-log.ts'
 import { type NatsRenewalEngine, renewalEntry } from './renewal-thread.ts'
 import { NatsStore } from './nats-store.ts'
 import { noAdapter } from '../../cluster/client/client-adapters.ts'
-import type { EngineAdapters } from '../engine-adapters.ts'
+import type { EngineAdapters, NatsAccess } from '../engine-adapters.ts'
 import { withReserve } from '../../cluster/store/store-admission.ts'
-import { readSeals, withSeal } from '../../core/contracts/seals.ts'
+import { readSeals, serverSeals, withSeal } from '../../core/contracts/seals.ts'
 
 export type { NatsStore, NatsStoreOptions }
 
@@ -43,5 +43,14 @@ export async function connectNats(
     },
     ...(ownsConnection ? renewalOf(renewalEntry, engine) : {}),
   })
+  serverSeals.set(store, async (part, note) => {
+    if (part === 'log') await access.attempt(() => sealTopics(access, note !== undefined))
+  })
   return store
+}
+
+/** No message fits in one byte. JetStream's own `sealed` could never be lifted. */
+async function sealTopics({ manager: { streams }, store }: NatsAccess, isSealed: boolean): Promise<void> {
+  for await (const name of streams.names(`althing.${store}.topics.>`))
+    await streams.update(name, { max_msg_size: isSealed ? 1 : -1 })
 }

@@ -53,7 +53,11 @@ export class TopicDesk {
 
   static async serve<T>(desk: Desk, call: CallOptions, work: (topics: TopicDesk) => Promise<T>): Promise<T> {
     const { store, world, openLog = store.openLog?.bind(store) } = desk
-    const catalog = new TopicCatalog(openLog, world, desk.openLog === undefined ? store : undefined)
+    const catalog = new TopicCatalog(
+      openLog,
+      world,
+      desk.openLog === undefined ? { store, isOwnLog: true } : undefined,
+    )
     const topics = new TopicDesk(desk, call, catalog, await catalog.log())
     try {
       return await work(topics)

@@ -18,10 +18,11 @@ import type { World } from '../../../core/contracts/world.ts'
 import { adoptLog } from '../log-owner.ts'
 import { resolveOpenTransactions, sweepDecisions } from '../open-transactions.ts'
 import { allPartitions } from '../positions.ts'
-import { groupsPrefix, type OffsetRecord, topicPrefix } from '../topic-keys.ts'
+import { groupsPrefix, type OffsetRecord } from '../topic-keys.ts'
 import type { Sealed } from '../../../server/migration/log-mover.ts'
 import { lostCapabilities } from '../../../server/migration/lost-capabilities.ts'
 import { sqlLogOf } from '../sql-log.ts'
+import { hasEvents, wasWritten } from '../unmoved-topic.ts'
 
 export interface HandOverParts {
   readonly store: Store
@@ -105,21 +106,13 @@ async function misfitOf(
   if ((found.compact === true) !== (topic.compact === true)) return 'with another cleanup policy'
   if (keepsLess(found, topic) && (await hasEvents(store, topic.name)))
     return 'whose retention would delete events'
-  for (const partition of allPartitions(topic))
-    if ((await to.state({ topic: topic.name, partition }, call)).highWatermark > 0)
-      return 'which has been written to'
-  return undefined
+  return (await wasWritten(to, topic, call)) ? 'which has been written to' : undefined
 }
 
 function keepsLess(a: TopicSettings, b: TopicSettings): boolean {
   return (['retentionMs', 'retentionBytes'] as const).some(
     (limit) => (a[limit] ?? Infinity) < (b[limit] ?? Infinity),
   )
-}
-
-async function hasEvents(store: Store, topic: string): Promise<boolean> {
-  const heads = prefixRange(`${topicPrefix(topic)}events/heads/`)
-  return (await store.range({ ...heads, limit: 1, skipCount: true })).kvs.length > 0
 }
 
 /** Returns the number of messages. Group offsets change only once everything is copied. */

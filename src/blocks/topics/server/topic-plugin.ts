@@ -35,7 +35,7 @@ export function topicPlugin({ options: { world, log }, address, callsOf, home }:
       const server = new TopicServer({
         ...cluster,
         catalog,
-        seal: () => sealsIn(home().model.get(sealKey)).log,
+        seals: () => sealsIn(home().model.get(sealKey)),
       })
       const { leaderCalls, ownCalls } = new TopicRegistry({ ...cluster, catalog })
       return {

@@ -14,7 +14,8 @@ import type { Plain } from '../../../cluster/operating/operator-calls.ts'
 import { isWhole, malformed } from '../../../cluster/client/protocol.ts'
 import { whenCurrent } from '../../../cluster/node/when-current.ts'
 import { topicVerbs } from './topic-calls.ts'
-import { sealedError } from '../../../core/contracts/seals.ts'
+import { sealedError, type Seals } from '../../../core/contracts/seals.ts'
+import { decodeQuery } from './log/queries.ts'
 
 export interface TopicServerOptions {
   readonly world: World
@@ -24,8 +25,7 @@ export interface TopicServerOptions {
   readonly groups: KnownGroups
   readonly copies: ReadonlyMap<GroupId, GroupCopy>
   readonly book: AddressBook
-  /** The forwarding note, if the topics have moved. */
-  seal(): string | undefined
+  seals(): Seals
 }
 
 /** Who asks, as the connection knows it. */
@@ -89,8 +89,9 @@ export class TopicServer {
     const copy = this.#options.copies.get(id)
     if (!(copy instanceof PartitionHost) || copy.group.role !== 'leader')
       throw this.#elsewhere(partition, id, copy)
-    const note = isAppend(request) ? this.#options.seal() : undefined
-    if (note !== undefined) throw sealedError(note)
+    const { log: note, store } = this.#options.seals()
+    if (note !== undefined && (isAppend(request) || (note !== store && isOfReader(request))))
+      throw sealedError(note)
     copy.ask(request, (error, answer) => {
       // A copy that has moved away says that it is closed, but this node serves on.
       const isGone = error?.code === 'closed'
@@ -110,4 +111,10 @@ export class TopicServer {
         : `this node does not lead partition ${partition} of topic ${topic}`
     return refusal('unavailable', problem, { leader, ask: book.addressOf(leader) })
   }
+}
+
+/** A reader of the old log would overwrite positions that now count in the new one. A repeated move neither waits nor seeks. */
+function isOfReader(request: Uint8Array): boolean {
+  const query = isCommand(request) ? undefined : decodeQuery(request)
+  return query?.type === 'offsetAt' || (query?.type === 'read' && query.waitMs > 0)
 }

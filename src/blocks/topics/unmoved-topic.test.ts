@@ -1,0 +1,30 @@
+import { expect, test } from 'vitest'
+import { simulate } from '../../core/block/test-bed.test-support.ts'
+import { openLocalStore } from '../open-stores.ts'
+import { TopicService } from './topic-service.ts'
+
+test.for(['missing', 'prepared'])(
+  'a %s topic in a separate log is refused only while old messages are needed',
+  (kind) =>
+    simulate(async ({ store, world }) => {
+      const other = await openLocalStore({ world })
+      const own = new TopicService({ store, world })
+      const early = new TopicService({ store, world, openLog: () => other.openLog() })
+      const options = { types: { paid: {} }, partitions: 1 }
+      await own.events('events', options).append('a', [{ type: 'paid', data: 1 }], { expectedVersion: 0 })
+      for (const name of ['unread', 'unused']) await own.topic(name).publish(1)
+      await own.topic('unread').resetOffsets('g', { to: 'start' })
+      if (kind === 'prepared')
+        for (const name of ['unread', 'events']) await (await other.openLog()).create({ name, partitions: 1 })
+
+      await expect(early.topic('unread').publish(2)).rejects.toThrow(/unread messages.*althing migrate/)
+      await expect(early.topic('unread').consume('g')[Symbol.asyncIterator]().next()).rejects.toThrow('hides')
+      await expect(
+        early.events('events', options).append('b', [{ type: 'paid', data: 1 }], { expectedVersion: 0 }),
+      ).rejects.toThrow('hides the events')
+      await own.topic('unread').resetOffsets('g', { to: 'end' })
+      await own.topic('events').remove()
+      for (const name of ['unread', 'events', 'unused', 'new'])
+        expect(await early.topic(name).publish(2)).toMatchObject({ offset: 0 })
+    }),
+)
