@@ -207,7 +207,8 @@ export async function createGateway(
   const rules = isSource(routes)
     ? undefined
     : (routes ?? [{ service: registryName('service', service ?? '') }])
-  const plan = rules === undefined ? undefined : planOf(rules, options)
+  // Bad rules fail before the port is opened.
+  if (rules !== undefined) planOf(rules, options)
   const { clock, random, logger, timers } = dependencies.world
   const { store, directory } = dependencies
   if (store !== undefined && timers === undefined)
@@ -223,7 +224,7 @@ export async function createGateway(
   const server = await dependencies.http.listen(proxyOptions, services)
   const gateway = new RunningGateway(parts, options, config, services, server)
   try {
-    if (plan !== undefined) services.apply(plan)
+    if (rules !== undefined) gateway.setRoutes(rules)
     if (isSource(routes)) gateway.follow(routes)
   } catch (error) {
     await gateway.close()
@@ -242,9 +243,15 @@ function planOf(routes: readonly GatewayRule[], options: RoutingOptions): Gatewa
   return gatewayPlan(checkedRules(routes), options)
 }
 
+/** @internal Throws `invalid-argument`, and then keeps the old keys. */
+export function replaceKeys(gateway: Gateway, keys: Pick<RoutingOptions, 'cookie' | 'token'>): void {
+  if (gateway instanceof RunningGateway) gateway.replaceKeys(keys)
+}
+
 class RunningGateway implements Gateway {
   readonly #parts: GatewayParts
-  readonly #options: RoutingOptions
+  #options: RoutingOptions
+  #routes: readonly GatewayRule[] | undefined
   readonly #config: RoutingConfig
   readonly #services: GatewayServices
   readonly #server: HttpProxyServer
@@ -302,6 +309,13 @@ class RunningGateway implements Gateway {
   setRoutes(routes: readonly GatewayRule[]): void {
     if (this.#isClosed) throw refusal('closed', 'the gateway was closed')
     this.#services.apply(planOf(routes, this.#options))
+    this.#routes = routes
+  }
+
+  replaceKeys(keys: Pick<RoutingOptions, 'cookie' | 'token'>): void {
+    parseRoutingOptions(keys)
+    this.#options = { ...this.#options, ...keys }
+    if (this.#routes !== undefined) this.setRoutes(this.#routes)
   }
 
   follow(source: RuleSource): void {

@@ -9,7 +9,7 @@ import { type BalancerName, balancerNames } from '../../discovery/balancing-poli
 import { operations } from '../server/gateway-operations.ts'
 import { type GatewayServerOptions, startGatewayServer } from './gateway-server.ts'
 import type { ActorRouting, GatewayRule } from '../rules/gateway-rule.ts'
-import { readPlainFile } from '../../../world/input-file.ts'
+import { readKeyFiles } from './key-files.ts'
 import { namingOptions } from '../../../cli/address-options.ts'
 import { addCommand, type Typed } from '../../../cli/command-form.ts'
 import { registerOperation } from '../../../cli/operation-commands.ts'
@@ -86,6 +86,7 @@ async function runGateway(options: Options): Promise<void> {
 
 async function serverOptions(options: Options): Promise<Omit<GatewayServerOptions, 'url'>> {
   const { listen, service, routes, config, admin, data, trustedProxies, cookieSecrets, tokenKeys } = options
+  const keyFiles = { cookie: cookieSecrets, token: tokenKeys }
   const sources = [service, routes, config].filter((each) => each !== undefined)
   if (sources.length !== 1)
     throw refusal('invalid-argument', 'the gateway needs exactly one of --service, --routes and --config')
@@ -118,8 +119,8 @@ async function serverOptions(options: Options): Promise<Omit<GatewayServerOption
     traces: tracesOf(options),
     ...(routes === undefined ? {} : { routes: await rulesIn(routes) }),
     ...(certificates === undefined ? {} : { tls: { certificates } }),
-    ...(cookieSecrets === undefined ? {} : { cookie: { secrets: linesOf(cookieSecrets) } }),
-    ...(tokenKeys === undefined ? {} : { token: { keys: readPlainFile(tokenKeys) } }),
+    ...readKeyFiles(keyFiles),
+    keyFiles,
   }
 }
 
@@ -163,11 +164,4 @@ async function rulesIn(file: string): Promise<readonly GatewayRule[]> {
   if (!Array.isArray(rules))
     throw invalidArgument('--routes', file, 'a file with a list of rules, or {"routes": [...]}')
   return rules as readonly GatewayRule[]
-}
-
-function linesOf(file: string): readonly string[] {
-  return readPlainFile(file)
-    .split(/\r?\n/)
-    .map((line) => line.trim())
-    .filter((line) => line !== '')
 }

@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { writeFile } from 'node:fs/promises'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { createServer, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
@@ -9,6 +9,9 @@ import { type Althing, open } from '../../althing.ts'
 import { operations } from '../server/gateway-operations.ts'
 import { type GatewayServer, startGatewayServer } from './gateway-server.ts'
 import { type HttpTestBed, openHttpTestBed } from '../../../server/http/http-test-bed.test-support.ts'
+import { readKeyFiles } from './key-files.ts'
+import { exportSPKI, generateKeyPair, SignJWT } from 'jose'
+import { tmpdir } from 'node:os'
 
 let bed: HttpTestBed
 let althing: Althing
@@ -47,6 +50,38 @@ test('rules are checked when they are written, and followed', async () => {
   expect(await requestVia('/orders')).toMatchObject({ status: 503 })
   await althing.config.set('edge', { routes: [{ service: 'orders', path: '/orders' }] }, { author })
   await expect.poll(async () => (await requestVia('/orders')).status).toBe(200)
+})
+
+test('key files rotate without a restart, and a broken one keeps its last keys', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'althing-keys-'))
+  onTestFinished(() => rm(folder, { recursive: true }))
+  const keyFiles = { cookie: join(folder, 'cookie'), token: join(folder, 'token') }
+  const rotateToken = async () => {
+    const { publicKey, privateKey } = await generateKeyPair('ES256')
+    await writeFile(keyFiles.token, await exportSPKI(publicKey))
+    return {
+      authorization: `Bearer ${await new SignJWT({ sub: 'ada' }).setProtectedHeader({ alg: 'ES256' }).sign(privateKey)}`,
+    }
+  }
+  const oldToken = await rotateToken()
+  await writeFile(keyFiles.cookie, 'a'.repeat(16))
+  const place = { url: url(), service: 'orders', listen: '127.0.0.1:0' }
+  const { gateway, close } = await startGatewayServer({ ...place, ...readKeyFiles(keyFiles), keyFiles })
+  onTestFinished(close)
+  // Only a client that is not recognized gets a new cookie.
+  const newCookie = async (headers: Record<string, string>) =>
+    (await fetch(`http://${gateway.address}`, { method: 'HEAD', headers })).headers
+      .get('set-cookie')
+      ?.split(';')[0]
+  const cookie = (await newCookie({})) as string
+  expect(await newCookie(oldToken)).toBeUndefined()
+  await writeFile(keyFiles.cookie, 'short')
+  const newToken = await rotateToken()
+  await expect.poll(() => newCookie(newToken)).toBeUndefined()
+  expect(await newCookie(oldToken)).toBeDefined()
+  expect(await newCookie({ cookie })).toBeUndefined()
+  await writeFile(keyFiles.cookie, 'b'.repeat(16))
+  await expect.poll(() => newCookie({ cookie })).toBeDefined()
 })
 
 test('HTTP API and command tell where a request went, and where the next would go', async () => {

@@ -17,6 +17,7 @@ import { gatewayService } from '../server/gateway-service.ts'
 import { RememberedDirectory } from '../server/remembered-directory.ts'
 import { HttpListener } from '../../../server/http-listener.ts'
 import { quietWorld } from '../../../engines/open/open-engine.ts'
+import { followKeyFiles, type KeyFiles } from './key-files.ts'
 
 /** One of `service`, `routes` and `config`. */
 export interface GatewayServerOptions extends Omit<GatewayOptions, 'service'> {
@@ -32,6 +33,8 @@ export interface GatewayServerOptions extends Omit<GatewayOptions, 'service'> {
   readonly data?: string
   /** How long `close` waits for requests in flight. Default 25,000. */
   readonly graceMs?: number
+  /** The files from which `cookie` and `token` were read. */
+  readonly keyFiles?: KeyFiles
   /** Traces requests, as `open` does. */
   readonly traces?: OpenOptions['traces']
 }
@@ -57,6 +60,7 @@ export async function startGatewayServer(options: GatewayServerOptions): Promise
     data,
     graceMs = 25_000,
     traces: wish = false,
+    keyFiles = {},
     ...gatewayOptions
   } = options
   const traces = wish === true ? { service: 'gateway' } : wish
@@ -86,6 +90,7 @@ export async function startGatewayServer(options: GatewayServerOptions): Promise
     })
     // Without a folder there is no start without the store.
     if (data === undefined) await registering
+    followKeyFiles(world, gateway, keyFiles, ending.signal)
     return openGateway(althing, gateway, admin, { ending, graceMs }, registering)
   } catch (error) {
     await admin?.close()
