@@ -287,8 +287,8 @@ groups:
         expr: max by (cluster) (althing_findings{check="dead-letters",severity="warning"}) > 0
         labels: { severity: ticket }
         annotations:
-          summary: 'Actors have dead letters'
-          description: 'Run althing doctor to find the actor type. Fix the cause, then run althing actors replay-all.'
+          summary: 'Actors or outboxes have dead letters'
+          description: 'Run althing doctor to find them. Fix the cause, then run althing actors replay-all or outbox.retry().'
           runbook_url: 'docs/operations/runbook.md#althingdeadletters'
       - alert: AlthingConsumersStalled
         expr: max by (cluster) (althing_findings{check="consumer-lag",severity="warning"}) > 0

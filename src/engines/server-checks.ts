@@ -5,6 +5,12 @@ export type ServerCheck =
   | { readonly severity: 'ok'; readonly message: string }
   | { readonly severity: 'warning' | 'problem'; readonly message: string; readonly advice: string }
 
+/** Opening the store would create tables, and those make a later `pg_restore` fail. */
+export const noStoreYet: ServerCheck = {
+  severity: 'ok',
+  message: 'this database has no Althing tables in that schema yet. If you expected data, check the URL',
+}
+
 /**
  * An engine's part of `althing doctor`. It opens and closes a connection of its own, and rejects as `open` does.
  * `isThorough` allows checks that cost too much for a console, which repeats them every minute.

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { acceptedWeaknesses } from '../../core/block/accepted-weaknesses.ts'
 import { open } from '../../blocks/althing.ts'
 import { bySeverity, diagnose } from '../../server/diagnosis/diagnose.ts'
-import { examineServer } from '../../server/diagnosis/examine-server.ts'
+import { examineServer, lacksStore } from '../../server/diagnosis/examine-server.ts'
 import { examineStore } from '../../server/diagnosis/examine-store.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -14,7 +14,7 @@ import { workerVersions } from '../../server/diagnosis/process-versions.ts'
 import { workerFindings } from '../../server/diagnosis/version-findings.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { openedStores } from '../../core/block/opened-store.ts'
-import { loadHomesPlugin } from '../../server/homes/homes-plugin.ts'
+import { type HomeAccess, loadHomesPlugin } from '../../server/homes/homes-plugin.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { askMembers } from './ask-members.ts'
 import { formatFindings } from './format-findings.ts'
@@ -26,6 +26,7 @@ import { commandWorld, targetUrl } from '../target.ts'
 import { declared } from '../../blocks/declared.ts'
 import { processFindings, workFindings } from '../../server/diagnosis/work-findings.ts'
 import { withDesk } from '../command-desk.ts'
+import { refusal } from '../../core/contracts/errors.ts'
 
 const takes = {
   '--data <folder>': ['measure the speed of the disk in this folder', './data'],
@@ -69,9 +70,9 @@ async function examineEngine(world: World, url: string, options: DoctorOptions):
       ...(await examineStore(desk.store, desk.world)),
       ...(await examineHomes(desk.store, world)),
       ...(await examineWorkers(desk.store)),
-      ...(await workFindings(desk)),
+      ...(await workFindings(withExistingHomes(desk))),
     ])
-  return bySeverity(await examineServer(url, world, ofStore, { isThorough: true }))
+  return bySeverity(await examineServer(url, world, ofStore, { isThorough: true, isOpen: false }))
 }
 
 function examineWorkers(store: Store): Promise<Finding[]> {
@@ -83,6 +84,22 @@ function examineWorkers(store: Store): Promise<Finding[]> {
     (all) => all.flat(),
     unread,
   )
+}
+
+/** Opening a home would create its tables. */
+function withExistingHomes<Parts extends HomeAccess>(parts: Parts): Parts {
+  const { world, openHome } = parts
+  if (openHome === undefined) return parts
+  const openExisting: typeof openHome = async (name) => {
+    const url = (await loadHomesPlugin()).urlOf(name) ?? ''
+    if (url.startsWith('postgres') && lacksStore(await examineServer(url, world, async () => [])))
+      throw refusal(
+        'conflict',
+        'its database is empty. Restore it, or run `althing actors adopt-homes --force`',
+      )
+    return await openHome(name)
+  }
+  return { ...parts, openHome: openExisting }
 }
 
 /** The state of each home, and whatever is wrong with its server. */
@@ -99,13 +116,19 @@ async function examineHomes(store: Store, world: World): Promise<Finding[]> {
       url,
       world,
       async () => await examineStore(await openHome(name), world),
+      { isOpen: false },
     ).catch((error: unknown) => [warning('store', 'its server was not checked', errorText(error))])
     return found
       .filter(({ severity }) => severity !== 'ok')
       .map((each) => ({ ...each, subject: name, message: `home '${name}': ${each.message}` }))
   }
   const names = [...new Set(homes.map(({ name }) => name))]
-  return (await Promise.all([plugin.findings({ store, world, openHome }), ...names.map(ofServer)])).flat()
+  return (
+    await Promise.all([
+      plugin.findings(withExistingHomes({ store, world, openHome })),
+      ...names.map(ofServer),
+    ])
+  ).flat()
 }
 
 async function examineCluster(world: World, url: string, options: DoctorOptions): Promise<Finding[]> {
@@ -118,7 +141,9 @@ async function examineCluster(world: World, url: string, options: DoctorOptions)
   })
   const { members } = examination
   const ofWorkers = leaderAmong(members) && (await readStore(url, world, examineWorkers))
-  const ofWork = ofWorkers && (await withDesk({ url, json: true }, workFindings).catch(() => []))
+  const ofWork =
+    ofWorkers &&
+    (await withDesk({ url, json: true }, (desk) => workFindings(withExistingHomes(desk))).catch(() => []))
   const ofNodes = withKnownAges(diagnose(examination), await knownFindings(world, members))
   const findings = bySeverity([...ofNodes, ...(ofWorkers ?? []), ...(ofWork ?? [])])
   const space = leaderAmong(members)?.operations?.store

@@ -1,4 +1,4 @@
-import type { CheckServer, ServerCheck } from '../server-checks.ts'
+import { type CheckServer, noStoreYet, type ServerCheck } from '../server-checks.ts'
 import { type PostgresClient, type Row, types } from './library.ts'
 import { withPrimary } from './open-postgres-store.ts'
 import { defaultSchema } from './place.ts'
@@ -14,6 +14,8 @@ const factsQuery = `select pg_backend_pid() as pid,
     select from pg_class c, unnest('{select,insert,update,delete}'::text[]) privilege
     where relnamespace = to_regnamespace($1) and relkind = 'r' and relname !~ 'migrations$|^althing_' and not has_table_privilege(c.oid, privilege)
   ) as permitted,
+  not exists (select from pg_class where relnamespace = to_regnamespace($1) and relname in ('keys', 'meta')) and current_setting('transaction_read_only') = 'off'
+    and coalesce(has_schema_privilege(to_regnamespace($1), 'create'), has_database_privilege(current_database(), 'create')) as creates,
   (select bool_or(proname = 'apply_txn') and not bool_or(proname = 'late_batch') from pg_proc where pronamespace = to_regnamespace($1)) as outdated,
   (select string_agg(name, ', ') from (
     select relnamespace::regnamespace::text as name from pg_class
@@ -25,7 +27,8 @@ export const plugin: CheckServer = (url, world) =>
   withPrimary(world, { url }, async (client, settings, { name, schema }) => {
     const { rows } = await client.query({ text: factsQuery, values: [schema], types })
     const facts = { ...settings, ...rows[0] }
-    return [replication(facts), ...risks(facts, client, schema), ...otherStores(facts, name)]
+    const checks = [replication(facts), ...risks(facts, client, schema), ...otherStores(facts, name)]
+    return facts.creates === true ? [...checks, noStoreYet] : checks
   })
 
 /** Several stores are usually intended. One in `public` beside the default one comes from a URL written for Prisma. */

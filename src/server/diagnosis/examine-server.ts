@@ -3,7 +3,7 @@ import type { World } from '../../core/contracts/world.ts'
 import { declared } from '../../blocks/declared.ts'
 import type { ServerModule } from '../../blocks/late-parts.ts'
 import { engineKindOf } from '../../engines/open/open-engine.ts'
-import type { CheckServer } from '../../engines/server-checks.ts'
+import { type CheckServer, noStoreYet } from '../../engines/server-checks.ts'
 import { type Finding, problem } from './finding.ts'
 
 type ByScheme = Readonly<Record<string, (() => ServerModule) | undefined>>
@@ -21,7 +21,7 @@ export async function examineServer(
   url: string,
   world: World,
   examineStore: () => Promise<Finding[]>,
-  { isThorough = false } = {},
+  { isThorough = false, isOpen = true } = {},
 ): Promise<Finding[]> {
   const [, paired] =
     Object.entries(declared('serverChecks')).find(([name]) => url.startsWith(`${name}:`)) ?? []
@@ -30,7 +30,7 @@ export async function examineServer(
   const findings = ((await check?.(url, world, isThorough)) ?? []).map(
     (each): Finding => ({ check: 'store', ...each }),
   )
-  if (paired !== undefined) return findings
+  if (paired !== undefined || (!isOpen && lacksStore(findings))) return findings
   try {
     return [...findings, ...(await examineStore())]
   } catch (error) {
@@ -38,4 +38,8 @@ export async function examineServer(
     const message = `the store cannot be opened: ${asAlthingError(error).message}`
     return [...findings, problem('store', message, 'fix the problems above')]
   }
+}
+
+export function lacksStore(findings: readonly Finding[]): boolean {
+  return findings.some(({ message }) => message === noStoreYet.message)
 }

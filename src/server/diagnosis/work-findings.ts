@@ -37,6 +37,8 @@ export async function processFindings(store: Store, call: ReadOptions = {}): Pro
     const fields = Object.entries(subject).map(([name, value]) => ` [${name}: ${JSON.stringify(value)}]`)
     const text = `${message}${fields.join('')}${error && `: ${error}`}`
     const advice = `read the log of ${programs.join('; ')}`
+    if ('isDeadLetter' in subject)
+      return warning('dead-letters', message, advice, { subject: message, forMs })
     return ('home' in subject ? problem : warning)('processes', text, advice, { subject: message, forMs })
   })
 }

@@ -377,8 +377,9 @@ export const readyRules: readonly AlertRule[] = [
   {
     name: 'AlthingDeadLetters',
     ...found('dead-letters', 'warning'),
-    summary: 'Actors have dead letters',
-    advice: 'Run althing doctor to find the actor type. Fix the cause, then run althing actors replay-all.',
+    summary: 'Actors or outboxes have dead letters',
+    advice:
+      'Run althing doctor to find them. Fix the cause, then run althing actors replay-all or outbox.retry().',
   },
   {
     name: 'AlthingConsumersStalled',

@@ -4,7 +4,7 @@ import { grouped } from '../../../core/base/grouped.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { keeps } from '../../../core/contracts/compatibility.ts'
-import { reportFailure } from '../../../core/contracts/background-failure.ts'
+import { noteFailure, reportFailure } from '../../../core/contracts/background-failure.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
@@ -66,6 +66,7 @@ export interface OutboxRow {
 }
 
 const batchMax = 100
+const parkedEveryMs = 10_000
 const sendMs = 30_000
 const pauses = { minMs: 1_000, maxMs: 60_000 }
 const outagePauses = { minMs: 1_000, maxMs: 10_000 }
@@ -79,6 +80,7 @@ export class Relay<Connection> {
   readonly #everyMs: number
   /** Consecutive batches of which nothing could be sent. */
   #failedBatches = 0
+  #lookedMs: number | undefined
 
   /** Throws `invalid-argument`. */
   constructor(
@@ -119,6 +121,7 @@ export class Relay<Connection> {
           'seq',
           sent.map(({ seq }) => seq),
         )
+        await this.#reportParked(isOwn)
         if (rows.length < batchMax) await pause(table.world, this.#everyMs, ended)
       }
     } catch (error) {
@@ -127,6 +130,18 @@ export class Relay<Connection> {
     } finally {
       over.abort()
     }
+  }
+
+  /** Only the application can reach this table, so `doctor` learns of it from the process's report. */
+  async #reportParked(isOwn: string): Promise<void> {
+    const { world, name } = this.#table
+    const nowMs = world.clock.monotonicMs()
+    if (nowMs - (this.#lookedMs ??= nowMs) < parkedEveryMs) return
+    this.#lookedMs = nowMs
+    const sql = `select seq from TABLE where due_ms = ? and ${isOwn} limit 1`
+    if ((await this.#table.alone(sql, neverMs)).rows.length === 0) return
+    const message = `the outbox table ${name} has parked messages: see outbox.parked(), then retry or discard them`
+    noteFailure(world.logger, message, undefined, { isDeadLetter: true })
   }
 
   /** The rows that were sent: it stops at the first failure. */
