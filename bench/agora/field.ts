@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { agoraCluster, AgoraProcesses } from '../../src/cli/cluster/agora-processes.ts'
@@ -16,6 +17,17 @@ import { ProcessMeter, type Reading, sum } from './process-meter.ts'
 
 const patienceMs = 180_000
 const probe = `--import ${new URL('./probe.js', import.meta.url).href}`
+
+/** Full garbage collections decide the server's p99. docs/internals/agora.md explains each flag. */
+const embeddedFlags = [
+  '--max-semi-space-size=64',
+  '--initial-old-space-size=550',
+  '--heap-growing-percent=80',
+  '--external-memory-accounted-in-global-limit',
+  '--v8-pool-size=1',
+]
+
+const isKnownFlag = (flag: string): boolean => spawnSync(process.execPath, [flag, '--eval', '0']).status === 0
 
 export const postgresName = 'postgres'
 
@@ -102,8 +114,7 @@ export class Field {
     const args = ['--link-wait', '3']
     if (this.isEmbedded) {
       const address = `127.0.0.1:${(await freePorts(1))[0]}`
-      // A larger young generation makes full garbage collections rarer.
-      await this.agora.startWorkers(1, [...args, '--listen', address], ['--max-semi-space-size=64'])
+      await this.agora.startWorkers(1, [...args, '--listen', address], embeddedFlags.filter(isKnownFlag))
       this.agora.gatewayUrls.push(`http://${address}`)
     } else
       await Promise.all([this.agora.startWorkers(this.width, args), this.agora.startGateways(this.width)])

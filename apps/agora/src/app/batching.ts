@@ -16,10 +16,10 @@ export const remoteBatching: Batching = {
   pollMs: 200,
 }
 
-/** Reads are function calls, and a large batch would hold up the only event loop. */
+/** Reads are function calls, but each commit costs a sync. Larger batches would hold up the only event loop. */
 export const embeddedBatching: Batching = {
-  actors: { linger: 5, deliveryLinger: 50 },
+  actors: { linger: 15, deliveryLinger: 150 },
   signInMs: 0,
   feedsMs: 0,
-  pollMs: 50,
+  pollMs: 100,
 }
