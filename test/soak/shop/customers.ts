@@ -60,7 +60,8 @@ export class Customers {
     return eventually(`order ${order} is taken`, async () => {
       const reply = await fetch(`http://${this.#gateway}/orders/${order}`, { method: 'POST' })
       const text = await reply.text()
-      return reply.ok && text
+      if (!reply.ok) throw new Error(`the gateway answered ${reply.status} ${text}`)
+      return text
     })
   }
 
