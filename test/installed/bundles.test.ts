@@ -50,7 +50,9 @@ const bundlers: Readonly<Record<string, Bundler>> = {
 
 afterAll(removeScratchFolders)
 
-describe.each(Object.entries(bundlers))('bundled by %s', (_, { command, external, output }) => {
+describe.each(Object.entries(bundlers))('bundled by %s', (bundler, { command, external, output }) => {
+  // CI loads outside packages from one bundle: the one that has no `require` of its own.
+  const tags = bundler === 'esbuild, ES module' ? [] : ['long']
   let node: DevNode
   beforeAll(async () => {
     node = await DevNode.start()
@@ -85,7 +87,7 @@ describe.each(Object.entries(bundlers))('bundled by %s', (_, { command, external
     expect(await start(into, node.url, 'busy')).toEqual({ stdout: 'held\n', stderr: '' })
   })
 
-  test('the clients that are installed are in it, and reach their servers', async () => {
+  test('the clients that are installed are in it, and reach their servers', { tags }, async () => {
     const source = folderWith({ 'main.mjs': clientProgram })
     addPackages(source, Object.keys(firstUses))
     const folder = await bundle(source, scratchFolder('bundle'))
@@ -99,7 +101,7 @@ describe.each(Object.entries(bundlers))('bundled by %s', (_, { command, external
     }
   })
 
-  test('finds a package in the node_modules beside it', async () => {
+  test('finds a package in the node_modules beside it', { tags }, async () => {
     const program = `import { open } from 'althing'
 open('memory:').then(({ world }) => world.disk.openEngine('keys', true)).then((engine) => engine.close()).then(() => console.log('opens'))`
     const folder = await bundle(folderWith({ 'main.mjs': program }), scratchFolder('bundle'))
@@ -107,7 +109,7 @@ open('memory:').then(({ world }) => world.disk.openEngine('keys', true)).then((e
     expect((await start(folder)).stdout).toBe('opens\n')
   })
 
-  test('a client that was not installed is named', async () => {
+  test('a client that was not installed is named', { tags }, async () => {
     const folder = await bundle(folderWith({ 'main.mjs': clientProgram }), scratchFolder('bundle'))
     const { address } = await startListener()
     expect((await start(folder, 'pg', address)).stdout).toContain('npm install pg@')

@@ -119,6 +119,7 @@ test.concurrent.each([
 // The clone is built only if the archive was packed in it.
 test.runIf(process.env.ALTHING_TEST_ARCHIVE === undefined)(
   'a checkout gives a service the same package',
+  { tags: 'long' },
   async () => {
     const command = join(inject('clone'), 'dist', 'src', 'cli', 'main.js')
     const printed = await run(

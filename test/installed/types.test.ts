@@ -1,6 +1,6 @@
 // The types of every entry point, as users' compilers see them: with `skipLibCheck` off, and without the optional packages.
 import { expect, inject, test } from 'vitest'
-import { effort, testTimeoutMs } from '../levels/level.ts'
+import { effort } from '../levels/level.ts'
 import { addPackages, entryPoints, folderWith, tool } from './programs.ts'
 import { run } from './user-folder.ts'
 
@@ -64,7 +64,7 @@ test.each([
   ).catch(failing)
 })
 
-test('Are the Types Wrong finds nothing', { timeout: 3 * testTimeoutMs }, async () => {
+test('Are the Types Wrong finds nothing', { tags: 'long' }, async () => {
   // It takes long for each. All have the same form (exports.test.ts), and the compiles above cover them.
   const some = ['--entrypoints', '.', 'nest', 'protocols/clocks']
   await run(inject('project'), tool('.bin/attw'), inject('archive'), '--no-definitely-typed', ...some).catch(

@@ -155,7 +155,7 @@ describe('a flipped bit', () => {
     await expectNoHarmByFlippedBit(member, log, Math.floor((recordsOffset + lastByte(log)) / 2))
   })
 
-  test('in a snapshot does the same', async () => {
+  test('in a snapshot does the same', { tags: 'long' }, async () => {
     const member = await cluster.follower()
     const value = 'v'.repeat(valueBytes)
     for (let written = 0; written < snapshotDueBytes + valueBytes; written += valueBytes)

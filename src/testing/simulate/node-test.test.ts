@@ -6,6 +6,7 @@ import path from 'node:path'
 import { promisify } from 'node:util'
 import { build } from 'rolldown'
 import { expect, onTestFinished, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 
 const scenario = `
 import assert from 'node:assert'
@@ -31,7 +32,7 @@ import { failureOf, replayPlainService } from './support.js'
 
 const scenario = new URL('./scenario.js', import.meta.url)
 
-test('replays', () => replayPlainService(1000))
+test('replays', () => replayPlainService(${effort(100, 1_000)}))
 
 test('threads', async () => {
   process.env.MARK = 'first'
@@ -50,7 +51,7 @@ test('an unhandled rejection stays in its simulation', () =>
   failureOf((sim) => sim.run('a', () => void Promise.reject(new Error('oops')) ?? sim.sleep(5))))
 `
 
-test('under node:test a seed gives the same log 1,000 times, and threads give the same results as one', async () => {
+test('under node:test a seed gives the same log each time, and threads give the same results as one', async () => {
   const dir = await mkdtemp(path.join(tmpdir(), 'althing-simulate-'))
   onTestFinished(() => rm(dir, { recursive: true, force: true }))
   const sources = { index: 'index', support: 'scenarios.test-support', 'seed-worker': 'seed-worker' }

@@ -6,11 +6,12 @@ import { jsonMethods } from '../../../src/compat/etcd/gateway/json-gateway.ts'
 import { WireClient } from '../../../src/compat/etcd/wire-client.test-support.ts'
 import { SeededRandom } from '../../../src/testing/world/seeded-random.ts'
 import { EtcdServers, etcdUnavailable, quickElections } from '../../engines/servers/etcd-servers.ts'
+import { effort } from '../../levels/level.ts'
 import { leaseIds, RandomRequests } from './random-requests.ts'
 
 const [seed, steps] = [
   Number(process.env['ETCD_DOOR_SEED'] ?? 1),
-  Number(process.env['ETCD_DOOR_STEPS'] ?? 800),
+  Number(process.env['ETCD_DOOR_STEPS'] ?? effort(400, 800)),
 ]
 const ownFields = new Set(['clusterId', 'memberId', 'raftTerm', 'cluster_id', 'member_id', 'raft_term'])
 
