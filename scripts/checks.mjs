@@ -30,7 +30,7 @@ export const checks = [
   {
     name: 'architecture',
     hint: 'the messages say what to write instead',
-    run: () => capture(bin('vitest'), ['run', '--project=static', '--reporter=dot']),
+    run: () => capture(bin('vitest'), ['run', '--project=static', '--maxWorkers=2', '--reporter=dot']),
   },
   { name: 'package', hint: 'exports and files of package.json', run: checkPackage, needsBuild: true },
 ]

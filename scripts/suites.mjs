@@ -20,9 +20,12 @@ export const suites = [
 /** The order of a level. The first suite of a step runs beside the others, which take turns: one computes while the other waits. */
 export const steps = {
   quick: [['unit'], ['simulation', 'processes']],
-  ci: [['unit'], ['simulation', 'recipes'], ['processes'], ['conformance', 'browser', 'installed']],
+  ci: [['unit'], ['processes'], ['conformance', 'browser', 'installed', 'recipes']],
   long: suites.map(({ name }) => [name]),
 }
+
+/** Suites that run beside all steps, at a low priority. They use virtual time, so they can wait for a core that other tests leave idle. */
+export const inBackground = { quick: [], ci: ['simulation'], long: [] }
 
 /** For a second version of Node.js: the unit tests that use sockets, files, threads or Intl. The simulator is the same on each. */
 export const runtimeFilters = [

@@ -44,6 +44,7 @@ export class TestRun {
       ALTHING_TEST_COUNTS: file,
       TMPDIR: this.#scratch,
       NO_COLOR: '1',
+      ALTHING_TEST_BACKGROUND: String(suite.inBackground === true),
     }
     const { code, output } = await during(name, () =>
       capture(node, [...args, ...filters], { env: { ...env, ...settings } }),

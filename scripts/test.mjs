@@ -4,7 +4,7 @@ import { ltsNode, ltsVersion } from './lts-node.mjs'
 import { build, install } from './prepare.mjs'
 import { capture, during } from './run.mjs'
 import { longPrograms, missingOf, missingText, programs } from './servers.mjs'
-import { runtimeFilters, steps, suites } from './suites.mjs'
+import { inBackground, runtimeFilters, steps, suites } from './suites.mjs'
 import { TestRun } from './test-run.mjs'
 
 const given = process.argv.slice(2)
@@ -45,6 +45,11 @@ const plan = [
   ...(level === 'long' ? longParts.map((part) => [part]) : []),
 ]
 
+const background = inBackground[level].map((name) => ({
+  name,
+  run: () => tests.suite({ ...suiteNamed(name), workers: 1, inBackground: true }),
+}))
+
 async function inTurn(parts) {
   for (const { run } of parts) await run()
 }
@@ -73,7 +78,7 @@ async function prepare() {
   return true
 }
 
-const names = plan.flat().map(({ name }) => name)
+const names = [...plan.flat(), ...background].map(({ name }) => name)
 const unknown = chosen.find((name) => !names.includes(name))
 if (unknown !== undefined) {
   process.stderr.write(
@@ -84,9 +89,11 @@ if (unknown !== undefined) {
 process.once('SIGINT', () => process.exit(130))
 if (await prepare()) {
   const isChosen = ({ name }) => chosen.length === 0 || chosen.includes(name)
+  const behind = inTurn(background.filter(isChosen))
   for (const step of plan) {
     const [first, ...others] = step.filter(isChosen)
     await Promise.all([first?.run(), inTurn(others)])
   }
+  await behind
   process.exitCode = tests.finish(chosen.length === 0 ? leftOut[level] : `all but ${chosen.join(', ')}`)
 } else process.exitCode = tests.finish('all tests, because a check failed')

@@ -1,8 +1,11 @@
 // Runs before each test file. Files may share a worker, so each leaves it as it found it.
+import { constants, getPriority, setPriority } from 'node:os'
 import { afterAll, beforeEach, expect, vi } from 'vitest'
-import { testTimeoutMs } from './levels/level.ts'
+import { isInBackground, testTimeoutMs } from './levels/level.ts'
 import { disableStorages } from './levels/shared-worker.ts'
 import { watchForHangs } from './levels/watchdog.ts'
+
+if (isInBackground) setPriority(Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL))
 
 watchForHangs(expect.getState().testPath ?? 'A test file', testTimeoutMs)
 beforeEach(({ task }) => watchForHangs(task.fullName, testTimeoutMs))

@@ -8,10 +8,10 @@ import {
 } from '../../src/testing/store-simulation/index.ts'
 import { clusterSizes } from '../../src/testing/store-simulation/configuration.ts'
 import { type FaultClass, faultClasses } from '../../src/testing/world/fault-classes.ts'
-import { NodeClock } from '../../src/world/clock.ts'
 import { effort } from '../levels/level.ts'
 
-const clock = new NodeClock()
+/** The checkers' time limits count CPU time, so that a busy machine does not change a verdict. */
+const clock = { monotonicMs: () => process.cpuUsage().user / 1_000 }
 
 async function sweep(
   first: number,
