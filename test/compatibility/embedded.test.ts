@@ -7,7 +7,14 @@ import { effort } from '../levels/level.ts'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
 import { testMasterKey } from './contents.ts'
 import { expectContents, expectGoesOn, expectWorkResumes } from './opened-data.test-support.ts'
-import { readStored, releases, releasesWithWork, storedFile, unpackFolder } from './stored-data.ts'
+import {
+  readStored,
+  releases,
+  releasesWithWork,
+  storedFile,
+  unpackFolder,
+  unreleased,
+} from './stored-data.ts'
 
 afterAll(removeScratchFolders)
 
@@ -37,4 +44,16 @@ describe.each(releases)('a folder of %s', (release) => {
       expect(await second.counters.get('orders')).toBe(2n ** 62n)
     },
   )
+})
+
+const newerFolders = unreleased()
+  .map((recording) => `${recording}/embedded-log`)
+  .filter((name) => existsSync(storedFile(`${name}.json.gz`)))
+
+test.each(newerFolders)('%s opens, and its work resumes', async (name) => {
+  const folder = scratchFolder('embedded')
+  unpackFolder(readStored(`${name}.json.gz`), folder)
+  await using althing = await open(`file:${folder}`, { configKeys: [testMasterKey] })
+  await expectContents(althing, name)
+  await expectWorkResumes(althing, name)
 })

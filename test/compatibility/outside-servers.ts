@@ -15,7 +15,7 @@ import { dumpRedis, loadRedis, type RedisDump } from './dumps/redis.ts'
 import { dumpS3, loadS3, type S3Dump } from './dumps/s3.ts'
 import { fromGzippedJson, gzippedJson, packFolder, unpackFolder } from './stored-data.ts'
 import { diariesIn } from './in-flight/actors.ts'
-import { outboxIn } from './in-flight/outbox.ts'
+import { outboxIn, sqlWorkflowsIn } from './in-flight/outbox.ts'
 import type { Scenarios } from './in-flight/scenarios.ts'
 
 interface Server {
@@ -71,7 +71,7 @@ const postgres: ServerKind = {
     const pool = new pg.Pool({ connectionString: server.url }).on('error', () => {})
     return {
       url: server.url,
-      scenarios: { outbox: outboxIn(pool) },
+      scenarios: { outbox: outboxIn(pool), sqlWorkflows: sqlWorkflowsIn(pool) },
       dump: async () => gzippedJson(dumpPostgres(server.url)),
       load: (dump) => server.query(fromGzippedJson<string>(dump)),
       stop: () => pool.end().then(() => server.stop()),
@@ -148,6 +148,9 @@ export const queueSetUps: typeof setUps = {
   postgres: { store: postgres, blobs: folder },
   redis: { store: redis, blobs: folder },
 }
+
+/** Each of these stores a seal in its own way. */
+export const movedStores = { folder, postgres, redis, nats }
 
 /** One server promises less than several. */
 export const singleServer: OpenOptions = {

@@ -27,6 +27,7 @@ import { recordTopics } from './record-topics.ts'
 import { importPathsOf, loadRelease } from './release.ts'
 import { packFolder, store, storedFile, storeJson, unpackFolder, unreleasedEngines } from './stored-data.ts'
 import { type Scenarios, scenarios } from './in-flight/scenarios.ts'
+import { recordMoved } from './record-moved.ts'
 
 const release = await loadRelease(process.argv[2] ?? '.')
 const isUnreleased = process.argv[3] === '--unreleased'
@@ -47,7 +48,7 @@ async function fill(
   const begin = async (isInterrupted: boolean): Promise<Althing> => {
     const althing = await connect(isInterrupted)
     for (const [title, scenario] of Object.entries({ ...more, ...scenarios }))
-      if ((scenario.isInterrupted ?? false) === isInterrupted)
+      if ((scenario.isInterrupted ?? false) === isInterrupted && release.isAtLeast(scenario.since))
         notes[title] = (await within(title, scenario.begin(althing, release), 60_000)) ?? null
     return althing
   }
@@ -193,7 +194,11 @@ async function recordRelease(): Promise<void> {
     await unlessStored(`${place}/${name}.store.json.gz`, () => recordOutsideEngine(name, setUp))
 }
 
+if (release.isAtLeast('0.4.0')) await unlessStored(`moved/${release.name}`, () => recordMoved(release))
 if (isUnreleased) {
+  await unlessStored(`${place}/embedded-log.contents.json`, () =>
+    recordEmbedded('embedded-log', (directory) => open(`file:${directory}`, options)),
+  )
   for (const [name, setUp] of Object.entries(recordedSetUps))
     if (unreleasedEngines.includes(name))
       await unlessStored(`${place}/${name}.store.json.gz`, () => recordOutsideEngine(name, setUp))

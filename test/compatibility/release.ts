@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
 interface Manifest {
+  readonly version: string
   readonly bin: { readonly althing: string }
   readonly exports: Readonly<Record<string, { readonly types?: string; readonly default?: string }>>
 }
@@ -24,12 +25,13 @@ export type Release = Awaited<ReturnType<typeof loadRelease>>
 
 /** The public entry points of a built checkout. The recorder writes through these only, never through today's code. */
 export async function loadRelease(checkout: string) {
-  const { bin, exports } = manifestOf(checkout)
+  const { bin, exports, version } = manifestOf(checkout)
   const load = async <Module>(path: string): Promise<Module> =>
     (await import(pathToFileURL(join(checkout, exports[path]?.default ?? path)).href)) as Module
   return {
     name: execFileSync('git', ['rev-parse', 'HEAD'], { cwd: checkout, encoding: 'utf8' }).slice(0, 8),
     checkout,
+    isAtLeast: (other = version) => version.localeCompare(other, 'en', { numeric: true }) >= 0,
     command: join(checkout, bin.althing),
     main: await load<typeof import('althing')>('.'),
     bullmq: await load<typeof import('althing/bullmq')>('./bullmq'),

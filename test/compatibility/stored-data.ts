@@ -22,7 +22,7 @@ const testdata = join(packageFolder, 'test', 'compatibility', 'testdata')
 /** The folder of each recorded release, such as `releases/d5745e6`. */
 export const releases: readonly string[] = releaseHistory.map(({ commit }) => `releases/${commit}`)
 
-/** Recordings of formats that are newer than the last release. They cover only {@link unreleasedEngines}. */
+/** Recordings of formats that are newer than the last release. They cover at most a folder and {@link unreleasedEngines}. */
 export const unreleased = (): string[] =>
   readdirSync(join(testdata, 'unreleased')).map((commit) => `unreleased/${commit}`)
 export const unreleasedEngines = ['postgres-alone', 'redis']

@@ -46,7 +46,9 @@ export async function loadNats(server: NatsServers, dump: NatsDump): Promise<voi
   try {
     const manager = await jetstreamManager(connection, { timeout: 60_000 })
     for (const { config, messages } of dump) {
-      await manager.streams.add(config)
+      // A sealed topic takes no message.
+      const { max_msg_size } = config
+      await manager.streams.add({ ...config, max_msg_size: -1 })
       const filler: Message = {
         subject: String(config.subjects[0]).replaceAll(/[*>]/g, 'x'),
         headers: {},
@@ -64,6 +66,7 @@ export async function loadNats(server: NatsServers, dump: NatsDump): Promise<voi
       }
       for (const [i, message] of messages.entries())
         if (message === null) await manager.streams.deleteMessage(config.name, i + 1, false)
+      if (max_msg_size > 0) await manager.streams.update(config.name, { max_msg_size })
     }
   } finally {
     await connection.close()

@@ -39,3 +39,17 @@ export const liveOutput: Scenario<string> = {
     assert.deepEqual(rest, [...chunks.slice(1), 'end'])
   },
 }
+
+export const liveParts: Scenario = {
+  since: '0.4.0',
+  async begin({ bus }) {
+    for (const append of ['plan', 'search'])
+      await bus.live('parts', retained).produce({}, (output) => output.write(`old ${append}`), { append })
+  },
+  async resume({ bus }) {
+    const live = bus.live('parts', retained)
+    assert.deepEqual((await live.read())?.chunks, ['old plan', 'old search'])
+    await live.produce({}, (output) => output.write('new search'), { append: 'search' })
+    assert.deepEqual((await live.read())?.chunks, ['old plan', 'new search'])
+  },
+}

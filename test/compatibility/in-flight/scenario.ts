@@ -6,6 +6,8 @@ import type { Release } from '../release.ts'
  * keep fitting them: to record something else, add a scenario.
  */
 export interface Scenario<Notes = void> {
+  /** The first version that can begin it. */
+  readonly since?: string
   /** The data is copied while the writer is still open, as after a crash. By default the writer closes first. */
   readonly isInterrupted?: boolean
   /** Runs on the recorded release. Its result is stored as JSON, and passed to `resume`. */

@@ -1,5 +1,7 @@
 import { diariesIn, dueTimer } from './actors.ts'
-import { liveOutput } from './live-output.ts'
+import { keptDates } from './dates.ts'
+import { erasure } from './erasure.ts'
+import { liveOutput, liveParts } from './live-output.ts'
 import * as queues from './queues.ts'
 import type { Scenario } from './scenario.ts'
 import * as sessions from './sessions.ts'
@@ -20,5 +22,8 @@ export const scenarios: Scenarios = {
   ...workflows,
   actorCollections: diariesIn('diaries'),
   dueTimer,
+  erasure,
+  keptDates,
   liveOutput,
+  liveParts,
 }
