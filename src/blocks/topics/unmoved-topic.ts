@@ -1,4 +1,5 @@
 import { prefixRange } from '../../core/base/bytes.ts'
+import { endingWith } from '../../core/base/ending-with.ts'
 import { recordIn } from '../../core/block/key-operations.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import { refusal } from '../../core/contracts/errors.ts'
@@ -21,7 +22,7 @@ export async function assertNothingUnmoved(
   const look = async (): Promise<string | undefined> => {
     if (store.openLog === undefined || (await wasWritten(log, found, call))) return undefined
     const own = await store.openLog()
-    return await neededMessages(store, own, topic, call).finally(() => own.close())
+    return await endingWith(neededMessages(store, own, topic, call), () => own.close())
   }
   // A process that cannot use the store's own log has never needed to.
   const needed = await look().catch(() => undefined)
