@@ -55,7 +55,7 @@ const matches = [
 export const queueHeadline: Headline = {
   title: { en: 'Queue', zh: '队列' },
   featured: matches.flatMap(({ flow, backlog }) => [flow, backlog]),
-  minutes: 6,
+  minutes: 6.5,
   ...withRounds(defaultRounds, measureQueues),
 }
 
@@ -86,7 +86,7 @@ async function measureQueues(options: Rounds): Promise<Comparison> {
     method: [
       `${servers.join(' ')} All sides delete completed jobs.`,
       `graphile-worker has the batching of [its own benchmark](https://worker.graphile.org/docs/performance): a local queue of ${localQueueSize} jobs, batched completions and a pool of 25 connections. Althing has \`prefetch: ${localQueueSize}\` on PostgreSQL, and none on Redis.`,
-      `Every process has a worker that runs up to ${manyCallers} jobs at once, and the clock runs from the first handler to the last. Each caller adds one job at a time. Althing batches concurrent adds by itself, while the rivals have a separate call for batches. ${roundsText(options)}`,
+      `Every process has a worker that runs up to ${manyCallers} jobs at once, and the clock runs from the first handler to the last. Each caller adds one job at a time. Althing batches concurrent adds by itself, and BullMQ pipelines them. For graphile-worker, the benchmark merges them into calls of \`addJobs\`, which is many times faster than separate calls of \`addJob\`. ${roundsText(options)}`,
       `A backlog has no callers: each round adds ${count(backlogJobs * options.seconds)} jobs in batches before the workers start. PostgreSQL is then vacuumed and analysed. One such round is the warm-up.`,
       fleetText(options),
     ],
