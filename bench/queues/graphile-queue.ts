@@ -11,7 +11,8 @@ export async function openGraphileQueue({ url, name, prefetch }: QueueTarget): P
       ? {}
       : { maxPoolSize: 25, localQueue: { size: prefetch }, completeJobBatchDelay: 0, failJobBatchDelay: 0 }
   const add: QueueDriver['add'] = (data) => utils.addJob('job', data)
-  const addMany: QueueDriver['addMany'] = (all) => utils.addJobs(all.map((payload) => ({ identifier: 'job', payload })))
+  const addMany: QueueDriver['addMany'] = (all) =>
+    utils.addJobs(all.map((payload) => ({ identifier: 'job', payload })))
   return {
     add: prefetch === undefined ? add : batched(add, addMany),
     addMany,

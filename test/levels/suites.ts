@@ -29,6 +29,7 @@ const statics = new Set(
 const isolated = new Set([
   'src/cli/typed-input.test.ts',
   'src/blocks/telemetry/server/kept-memory.test.ts',
+  'src/blocks/telemetry/server/traces/traced-blocks.test.ts',
   'src/blocks/telemetry/peer-reports.test.ts',
   'src/blocks/telemetry/tracing/head-sampler.test.ts',
   'src/blocks/telemetry/tracing/open-telemetry.test.ts',

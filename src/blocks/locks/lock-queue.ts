@@ -162,13 +162,17 @@ export class LockQueue {
     for (const place of places) await untilAborted(this.#assertRoom(place), limit.signal, reasonOf(limit))
     if (request.waitTimeoutMs === 0) throw waitTimedOut(request)
     const taken = places.find(({ standing }) => standing.waitsFor !== undefined)
-    if (taken !== undefined) traceHolder(this.#options.store, taken.line.span, taken.fence.key)
-    for (;;) {
-      // A turn that has come in one line does not go away while that of another is waited for.
-      for (const place of places) await this.#waitUntilTurn(place, limit)
-      const entry = { ...request.entry, heldSinceMs: this.#options.world.clock.wallMs() }
-      const isSettled = places.every(({ standing }) => standing.compare.length === 0)
-      if (isSettled || (await this.#confirm(entry, places))) return entry
+    const tracing = taken && traceHolder(this.#options, taken.line.span, taken.fence.key)
+    try {
+      for (;;) {
+        // A turn that has come in one line does not go away while that of another is waited for.
+        for (const place of places) await this.#waitUntilTurn(place, limit)
+        const entry = { ...request.entry, heldSinceMs: this.#options.world.clock.wallMs() }
+        const isSettled = places.every(({ standing }) => standing.compare.length === 0)
+        if (isSettled || (await this.#confirm(entry, places))) return entry
+      }
+    } finally {
+      tracing?.cancel()
     }
   }
 

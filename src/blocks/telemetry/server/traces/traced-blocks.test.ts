@@ -84,6 +84,36 @@ test('who waits for a lock learns who holds it, and in which trace', async () =>
   })
 })
 
+test.each([
+  { firstMs: 10, secondMs: 2_000, blamed: 'second', hasTrace: false },
+  { firstMs: 200, secondMs: 100, blamed: 'first', hasTrace: true },
+  { firstMs: 2_000, secondMs: 10, blamed: 'first', hasTrace: true },
+])(
+  'a wait behind holds of $firstMs and $secondMs ms names the $blamed',
+  async ({ firstMs, secondMs, blamed, hasTrace }) => {
+    vi.useFakeTimers()
+    try {
+      await using own = await open('memory:', { accept: ['durable'] })
+      const hold = (owner: string, ms: number) =>
+        own.locks.with('stock', { owner }, () => new Promise((resolve) => setTimeout(resolve, ms)))
+      const first = traceOperation({ name: 'import' }, () => hold('first', firstMs))
+      await vi.advanceTimersByTimeAsync(2)
+      const second = hold('second', secondMs)
+      await vi.advanceTimersByTimeAsync(2)
+      const waiting = traceOperation({ name: 'order' }, () => own.locks.acquire('stock'))
+      await vi.advanceTimersByTimeAsync(3_000)
+      await Promise.all([first, second, waiting])
+    } finally {
+      vi.useRealTimers()
+    }
+    const waited = named('althing.locks.acquire').find(
+      ({ traceId }) => traceId === named('order')[0]?.traceId,
+    )
+    expect(waited?.attributes['althing.lock.holder']).toBe(blamed)
+    expect(waited?.attributes['althing.lock.holder.trace_id'] === named('import')[0]?.traceId).toBe(hasTrace)
+  },
+)
+
 test('a message is handled in the trace of its sender, an answer too', async () => {
   await althing.bus.subscribe('orders.*', () => {})
   await althing.bus.reply('price', () => 3)
