@@ -106,6 +106,23 @@ describe.skipIf(postgresUnavailable() !== undefined)("an administrator's changes
     expect(await store.put('new', 1)).toBeGreaterThan(1e10)
   })
 
+  test('a restored dump of 0.3 skips its tokens, and its original does not', async ({ skip }) => {
+    await (await connect('early', await importOf03({ skip }))).close()
+    const copy = restore(await newDatabase(server), dumpOf(server.url, '-n', 'early'), '--single-transaction')
+    await using restored = await current.open(`${copy}?schema=early`, { timeout: '2m' })
+    expect(await restored.store.put('a', 1)).toBeGreaterThan(1e10)
+    expect(await (await connect('early')).store.put('a', 1)).toBeLessThan(100)
+  })
+
+  test('a running client keeps the tokens of a store that is created again rising', async () => {
+    const { store } = await connect('again')
+    for (let i = 0; i < 5; i++) await store.put('lost', i)
+    await expect.poll(() => server.query('drop schema again cascade')).toEqual([])
+    await expect(store.get('lost')).rejects.toMatchObject({ code: 'not-found' })
+    await connect('again')
+    expect(await store.put('new', 1)).toBeGreaterThan(1e9)
+  })
+
   test('a dump of 0.3 that was restored over the updated schema is refused', async ({ skip }) => {
     await (await connect('cleaned', await importOf03({ skip }))).close()
     const saved = dumpOf(server.url, '-n', 'cleaned')

@@ -1,7 +1,7 @@
 import { open } from 'althing'
 import { expect, test } from 'vitest'
 import { redisPart } from '../engines/restore/incidents.ts'
-import { redisUnavailable } from '../engines/servers/redis-server.ts'
+import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
 
 test.skipIf(redisUnavailable() !== undefined)(
   'a reader skips nothing after a failover that fails no call',
@@ -18,5 +18,26 @@ test.skipIf(redisUnavailable() !== undefined)(
     await using producer = await open('memory:', { log: redis.url, timeout: '1m' })
     await producer.topics.topic('orders').publishMany([{ data: 'first' }, { data: 'second' }])
     await expect(reader.next()).rejects.toMatchObject({ code: 'future-revision' })
+  },
+)
+
+test.skipIf(redisUnavailable() !== undefined)(
+  'a group repeats the messages whose commits its store has lost',
+  async ({ onTestFinished }) => {
+    const [store, log] = await Promise.all([redisPart(onTestFinished), RedisServer.start()])
+    onTestFinished(() => log.stop())
+    await using althing = await open(store.url, { log: log.url, timeout: '1m' })
+    const orders = althing.topics.topic<string>('orders')
+    await orders.publishMany(['kept', 'lost', 'next'].map((data) => ({ data })))
+    const consumer = orders.consume('billing', { commit: 'manual', ttl: '5m' })
+    const messages = consumer[Symbol.asyncIterator]()
+    const commitNext = async () => consumer.commit((await messages.next()).value)
+    await commitNext()
+    const failOver = await store.prepare('failover')
+    await commitNext()
+    const { value: next } = await messages.next()
+    await failOver()
+    await expect(consumer.commit(next)).rejects.toMatchObject({ code: 'stale-token' })
+    expect((await messages.next()).value).toMatchObject({ data: 'lost' })
   },
 )

@@ -1,4 +1,6 @@
-import { afterEach, describe, expect, test } from 'vitest'
+import * as current from 'althing'
+import { afterEach, describe, expect, onTestFinished, test } from 'vitest'
+import { importOf03 } from './last-release.test-support.ts'
 import type { Store, WatchBatch } from '../../src/core/contracts/store.ts'
 import { LockService } from '../../src/blocks/locks/lock.ts'
 import type { RedisStore } from '../../src/engines/redis/open-redis-store.ts'
@@ -125,7 +127,7 @@ describe.skipIf(redisUnavailable() !== undefined)('a Redis with a replica', () =
     )
   })
 
-  test('with a failover that loses the write of a lock there are two holders, with the same token', async () => {
+  test('with a failover that loses the write of a lock there are two holders, and the second has the higher token', async () => {
     const pair = await startPair()
     const [first, second] = [locksOf(await client(pair.url)), locksOf(await client(pair.url))]
     await pair.caughtUp()
@@ -134,10 +136,10 @@ describe.skipIf(redisUnavailable() !== undefined)('a Redis with a replica', () =
     expect(await second.tryAcquire('one')).toBeNull()
     await pair.failOver()
     const other = await second.acquire('one', { ttl: '30s', waitTimeout: '10m' })
-    // Both have it, and no token tells them apart: this is what was accepted.
+    // Both have it, which was accepted.
     expect(held.isHeld).toBe(true)
     expect(other.isHeld).toBe(true)
-    expect(other.token).toBe(held.token)
+    expect(other.token).toBeGreaterThan(held.token)
     // Its lease is not the other's: so the next renewal tells the first.
     await new Promise((resolve) => held.lost.addEventListener('abort', resolve, { once: true }))
     expect(other.isHeld).toBe(true)
@@ -216,7 +218,7 @@ describe.skipIf(redisUnavailable() !== undefined)('a Redis with a replica', () =
 })
 
 describe.skipIf(redisUnavailable() !== undefined)('a Redis that keeps nothing', () => {
-  test('gives the same revision and token again after a restart, but no lease of before; clients go on by themselves, and watches are told', async () => {
+  test('gives a surviving client no token or lease twice after a restart; clients go on by themselves, and watches are told', async () => {
     const server = await RedisServer.start({})
     const store = await openRedisStore(world, { url: server.url, timeoutMs: 10_000 })
     expect(store.capabilities).toMatchObject({ linearizable: false, durability: 'memory', fencing: false })
@@ -230,12 +232,12 @@ describe.skipIf(redisUnavailable() !== undefined)('a Redis that keeps nothing', 
     await server.restart()
     const second = await locks.acquire('one', { ttl: '30s', waitTimeout: '10m' })
     expect(first.isHeld).toBe(true)
-    expect(second.token).toBe(first.token)
+    expect(second.token).toBeGreaterThan(first.token)
     if (first.isHeld)
       await new Promise((resolve) => first.lost.addEventListener('abort', resolve, { once: true }))
     expect(first.isHeld).toBe(false)
     expect(second.isHeld).toBe(true)
-    expect(await put(store, 'k', 'other')).toBe(revision)
+    expect(await put(store, 'k', 'other')).toBeGreaterThan(revision)
     expect(await next(watch)).toMatchObject({ kind: 'resync', fromRevision: 1 })
     await watch.return?.()
     await locks.close()
@@ -270,3 +272,48 @@ describe.skipIf(redisUnavailable() !== undefined)(
     })
   },
 )
+
+describe.skipIf(redisUnavailable() !== undefined)('fencing tokens on a restarted Redis', () => {
+  async function start(settings?: Record<string, string>) {
+    const server = await RedisServer.start(settings)
+    onTestFinished(() => server.stop())
+    const connect = (release = current) => release.open(server.url, { world, accept, timeout: '1m' })
+    return { server, connect, restart: () => server.kill().then(() => server.restart()) }
+  }
+  const tokenOf = ({ locks }: current.Althing) => locks.with('one', ({ token }) => token)
+
+  test('rise each time that a dump of 0.3 is restored, also for its clients', async ({ skip }) => {
+    const { server, connect, restart } = await start({})
+    await using old = await connect(await importOf03({ skip }))
+    // More history than one script clears.
+    const then = Array.from(
+      { length: 100 },
+      (_, i) => ({ op: 'put', key: `k${i}`, value: Buffer.of() }) as const,
+    )
+    await Promise.all(Array.from({ length: 210 }, () => old.raw.txn({ then })))
+    await server.command('save')
+    const tokens = [await tokenOf(old)]
+    await old.close()
+    for (let i = 0; i < 2; i++) {
+      await restart()
+      await using fresh = await connect()
+      await using beside = await connect(await importOf03({ skip }))
+      tokens.push(await tokenOf(fresh), await tokenOf(beside))
+    }
+    expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b))
+  })
+
+  test('do not skip if it syncs every write, unless the stored mark says so', async () => {
+    const { server, connect, restart } = await start()
+    await using althing = await connect()
+    const watch = althing.raw.watch({ key: 'k' })[Symbol.asyncIterator]()
+    await Promise.all([next(watch), tokenOf(althing)])
+    await restart()
+    expect(await tokenOf(althing)).toBeLessThan(100)
+    await put(althing.raw, 'k', '1')
+    expect(await next(watch)).toMatchObject({ kind: 'events' })
+    await server.command('hset', '{althing}:meta', 'tokenRun', 'lost')
+    expect(await tokenOf(althing)).toBeGreaterThan(1e9)
+    expect(await next(watch)).toMatchObject({ kind: 'resync' })
+  })
+})

@@ -46,18 +46,16 @@ const columns: Record<string, Column> = {
   'Redis alone': { has: ['store'], hits: ['store'], isRedis: true },
 }
 
+const settings = { 'broker.session.timeout.ms': 9_000 }
 let kafka: KafkaServers
 let s3: S3Server
 beforeAll(
   async () =>
-    void ([kafka, s3] = await Promise.all([
-      KafkaServers.start({ settings: { 'broker.session.timeout.ms': 9_000 } }),
-      S3Server.startMinio(),
-    ])),
+    void ([kafka, s3] = await Promise.all([KafkaServers.start({ settings }), S3Server.startMinio()])),
 )
 afterAll(() => Promise.all([kafka?.stop(), s3?.stop()]))
 
-function kafkaPart(name: string): Part {
+function kafkaPart(name: string, isClone: boolean, undo: Undo): Part {
   const drop = async (): Promise<void> => {
     await using admin = await open('memory:', { log: kafka.url, timeout: '1m' })
     for (const topic of ['payments', 'events', 'in', 'out'])
@@ -66,6 +64,11 @@ function kafkaPart(name: string): Part {
   return {
     url: kafka.url,
     async prepare(incident) {
+      if (isClone) {
+        const copy = await KafkaServers.start({ settings, copyOf: kafka })
+        undo(() => copy.stop())
+        return async () => copy.url
+      }
       const strike = incident === 'drop' ? drop : kafka.snapshot()
       return () => strike().then(() => kafka.url)
     },
@@ -88,10 +91,11 @@ function ledgerOf(incident: Incident, { has, hits }: Column, block: string): num
 
 async function outcomeOf(row: string, column: Column, name: string, undo: Undo): Promise<string> {
   const incident = rows[row] as Incident
+  const [isLive, isClone] = [incident === 'failover', row.startsWith('clone')]
   const starts = {
     store: () => (column.isRedis ? redisPart(undo) : postgresPart(undo)),
     home: () => postgresPart(undo),
-    log: async () => kafkaPart(name),
+    log: async () => kafkaPart(name, isClone, undo),
     blobs: async () => bucketPart(s3, name),
   }
   const parts = new Map<Role, Part>()
@@ -102,16 +106,15 @@ async function outcomeOf(row: string, column: Column, name: string, undo: Undo):
     undo(() => started.close())
     return started
   }
-  const [isLive, isClone] = [incident === 'failover', row.startsWith('clone')]
   let bank = await start(urls)
   await bank.pay(1, 2)
   expect(await bank.audit(() => [1, 2])).toEqual([])
   if (!isLive) await bank.close()
   const strikes = new Map<Role, () => Promise<string>>()
   for (const role of column.hits) strikes.set(role, await (parts.get(role) as Part).prepare(incident))
-  // The original runs for two more minutes.
-  for (const aheadMs of incident === 'recovery' ? [120_000, 240_000] : []) {
-    await using later = await start(urls, { aheadMs, only: ['actors', 'files'] })
+  // The original runs for two more minutes. A clone starts at once, which is harder to notice.
+  for (const aheadMs of incident === 'recovery' && !isClone ? [120_000, 240_000] : []) {
+    await using later = await start(urls, { aheadMs, only: ['actors', 'files', 'streams'] })
     await later.audit(() => [1, 2])
   }
   if (!isLive) bank = await start(urls)
@@ -122,7 +125,9 @@ async function outcomeOf(row: string, column: Column, name: string, undo: Undo):
   if (!isLive && !isClone) await bank.close()
   const moved: Record<string, string> = {}
   for (const [role, strike] of strikes) moved[role] = await strike()
-  const next = isLive ? bank : await start({ ...urls, ...moved })
+  // On the original's store, the other blocks would rightly add to the original's ledger.
+  const only = isClone && !column.hits.includes('store') ? ['actors'] : undefined
+  const next = isLive ? bank : await start({ ...urls, ...moved }, { only })
   const hasNewToken = (await next.token()) > token
   await next.pay(4, 5)
   const stops = await next.audit((block) => ledgerOf(incident, column, block))
@@ -130,7 +135,8 @@ async function outcomeOf(row: string, column: Column, name: string, undo: Undo):
     await bank.pay(6)
     expect(await bank.audit(() => [1, 2, 3, 6])).toEqual([])
   }
-  const words = stops.join(', ').replace('events, files, groups, streams', 'topics, files')
+  if (next.hasPostponedCollection) stops.push('files')
+  const words = stops.sort().join(', ').replace('events, files, groups, streams', 'topics, files')
   return (
     (stops.length === 0 ? 'continues' : `stops ${words}`) + (hasNewToken || isClone ? '' : '; tokens repeat')
   )
@@ -148,7 +154,7 @@ for (const [x, [title, column]] of Object.entries(columns).entries())
   for (const [y, row] of Object.keys(rows).entries()) {
     const at = table.find((cells) => cells.includes(row))?.indexOf(row) ?? -1
     const promised = table.find(([first]) => first === title)?.[at]
-    if (promised === '–' || promised === 'not detected') continue
+    if (promised === 'n/a' || promised === 'not detected') continue
     test(`${title}: ${row}`, async ({ onTestFinished }) => {
       expect(await outcomeOf(row, column, `bank${x}${y}`, onTestFinished)).toBe(promised)
     })

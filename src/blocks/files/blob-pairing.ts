@@ -19,6 +19,7 @@ export function blobPairing(store: Store, world: World, blobs: Blobs, identity: 
     remedy:
       "Give a clone its own copy of the blobs, or the original will delete the clone's new files. Once no other store uses them, run `althing files adopt`",
     isImmutable: true,
+    isUnattended: true,
   })
 }
 

@@ -33,6 +33,8 @@ export interface CollectorParts {
 }
 
 const sweepEveryMs = 24 * 3_600_000
+const postponed =
+  "garbage collection of files waits for up to five minutes: the store's server has changed, so this may be a clone"
 
 /** One pass. */
 export class Collector {
@@ -50,7 +52,7 @@ export class Collector {
   /** A part that fails holds up no other, and stays for the next pass. The first failure is thrown at the end. */
   async run(sweepsAll: boolean): Promise<void> {
     const { world, space, keepDeletedMs } = this.#parts
-    await (await space.bucket()).pairing?.renew()
+    if ((await (await space.bucket()).pairing?.renew()) === false) return world.logger.log('warn', postponed)
     const nowMs = world.clock.wallMs()
     await this.#collect({ key: fileKeys.allGarbage.key, end: fileKeys.garbage(nowMs - keepDeletedMs + 1) })
     // From a clock that was ahead.

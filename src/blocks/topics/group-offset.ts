@@ -159,7 +159,10 @@ export class GroupOffset {
     const { store, keys, of, token } = this.#parts
     const [owner, stored] = await readKeys(store, [this.#ownerKey, this.#key], call)
     if (owner?.createRevision !== token) throw notOwned(keys, of.partition)
-    this.#learn(stored)
+    if ((stored?.modRevision ?? 0) >= this.#revision) return this.#learn(stored)
+    // A failover has lost commits, and with them what their handlers stored. The next owner repeats those messages.
+    await store.txn({ compare: [this.#guard()[0]], then: [deleteKey(this.#ownerKey)] }, call)
+    throw notOwned(keys, of.partition)
   }
 
   #learn(stored: KeyValue | undefined): void {

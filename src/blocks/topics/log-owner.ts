@@ -1,24 +1,29 @@
-// Kafka has no place for a record of ours. So only the store notes which of its incarnations uses a log.
-import { putJson, recordIn } from '../../core/block/key-operations.ts'
+// The store notes which of its incarnations uses a separate log. A log with notes is also paired with it.
+import { deleteKey, putJson, recordIn } from '../../core/block/key-operations.ts'
 import { diverged } from '../../core/block/pairing.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import type { Log } from '../../core/contracts/log.ts'
 import { readSeals, sealedError } from '../../core/contracts/seals.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
+import { LogPairing, logRemedy, notesKey } from './log-pairing.ts'
 import { writersPrefix } from './topic-keys.ts'
 
 const keyOf = (place: string): string => `${writersPrefix}logs/${encodeURIComponent(place).slice(0, 400)}`
 
 /** Closes the log and rejects with `conflict` if the store is a copy of one that used it. */
 export async function ownedLog(store: Store, world: World, log: Log): Promise<Log> {
-  if (log.place === undefined || store.incarnation === undefined) return log
+  if (log.place === undefined) return log
   try {
-    if (!(await isAdopted(store, log.place)))
+    if (store.incarnation !== undefined && !(await isAdopted(store, log.place)))
       // A role that only reads must not wait for it.
-      void Promise.all([adoptLog(store, log.place), warnOfOwnTopics(store, world)]).catch((error: unknown) =>
+      void Promise.all([noteOwner(store, log.place), warnOfOwnTopics(store, world)]).catch((error: unknown) =>
         reportFailure(world, 'could not record which log this store uses', error),
       )
+    if (store.serverRuns === undefined || log.shared?.notes === undefined) return log
+    const pairing = new LogPairing(store, world, log)
+    await pairing.check()
+    pairing.guard()
     return log
   } catch (error) {
     await log.close()
@@ -27,6 +32,11 @@ export async function ownedLog(store: Store, world: World, log: Log): Promise<Lo
 }
 
 export async function adoptLog(store: Store, place: string): Promise<void> {
+  await store.txn({ then: [deleteKey(notesKey)] })
+  await noteOwner(store, place)
+}
+
+async function noteOwner(store: Store, place: string): Promise<void> {
   await store.txn({ then: [putJson(keyOf(place), (await store.incarnation?.())?.copy ?? '')] })
 }
 
@@ -37,9 +47,7 @@ export async function isAdopted(store: Store, place: string): Promise<boolean> {
     store.range({ key: keyOf(place) }),
   ])
   if (kvs[0] !== undefined && incarnation?.copy !== undefined && recordIn(kvs[0]) !== incarnation.copy)
-    throw diverged(
-      `the log at ${place} belongs to another copy of this store. Give a clone a log of its own. If the original is gone, run \`althing topics adopt\``,
-    )
+    throw diverged(`the log at ${place} belongs to another copy of this store. ${logRemedy}`)
   return kvs[0] !== undefined
 }
 

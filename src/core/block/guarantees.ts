@@ -54,10 +54,10 @@ export function assertGuarantees(
   requirements: Requirements,
   options: { readonly accept?: readonly Guarantee[] | undefined } = {},
 ): void {
-  if (isBestEffort(store.capabilities, requirements.recipe)) return
   const accepted = new Set(options.accept)
   const missing = missingGuarantees(store.capabilities, requirements).filter((need) => !accepted.has(need))
-  if (missing.length === 0) return
+  if (missing.length === 0 || isBestEffort(store.capabilities, requirements.recipe))
+    return requirements.needs.includes('fencing') ? store.protectTokens?.() : undefined
   const names = missing.map((name) => `'${name}'`).join(', ')
   throw refusal(
     'missing-guarantee',

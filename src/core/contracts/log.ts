@@ -233,6 +233,8 @@ export interface SharedTopics {
    * read are omitted.
    */
   topic(name: string, options?: CallOptions): Promise<TopicSettings | undefined>
+  /** @internal */
+  notes?(id: string): LogNotes
   /** How many partitions each topic has now; 0 for a missing one. */
   partitions(names: readonly string[], options?: CallOptions): Promise<ReadonlyMap<string, number>>
   /**
@@ -279,3 +281,10 @@ export const logLimits = {
   readBytesDefault: 1024 * 1024,
   readBytesMax: 8 * 1024 * 1024,
 } as const
+
+/** @internal Short texts that one store attaches to topics. They can expire, and the last write wins. */
+export interface LogNotes {
+  /** By topic. */
+  read(): Promise<ReadonlyMap<string, string>>
+  write(topics: readonly string[], text: string): Promise<void>
+}

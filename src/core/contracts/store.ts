@@ -74,6 +74,10 @@ export interface Store {
    * For internal use by the blocks.
    */
   incarnation?(): Promise<{ readonly copy?: string | undefined; readonly mayHaveLostWrites: boolean }>
+  /** @internal Names the latest server processes that this client has used, ending with the present one. */
+  serverRuns?(): Promise<readonly string[]>
+  /** @internal Present if the engine keeps tokens rising after lost writes only once a block needs that. */
+  protectTokens?(): void
   /** Opens a client for topics, if the engine stores them. Close it before the store. */
   openLog?(): Promise<Log>
   /** Opens a client for jobs, if the engine has native queues. Close it before the store. */

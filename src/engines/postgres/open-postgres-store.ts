@@ -127,6 +127,7 @@ async function openOn(
       borrowed: 'pool' in source ? { connection: pool, closers: ['end'] } : undefined,
       ...renewal,
     })
+    store.serverRuns = async () => connection.timeline.runs
     offerMigration({ ...shared, store }, adapters, onPrimary)
     if ('pool' in source || isPooled)
       await prepareBlocks([openJobs, () => postgresLog?.({ ...shared, store, needsTables: true })])

@@ -7,6 +7,8 @@ import { adoptTimeline, currentTimeline, tableOid } from './sql/timeline.ts'
 
 /** Replication settings change without a restart. */
 const recheckMs = 30_000
+const replaced =
+  "the store's tables were restored or created again while this process ran: writes may be lost, and fencing tokens may have repeated"
 /** Changes when the server restarts, or the tables are replaced. */
 const instanceOf = ({ schema }: Place): string =>
   `concat((date_part('epoch', pg_postmaster_start_time()) * 1000)::bigint, '/', ${tableOid(schema)})`
@@ -23,6 +25,8 @@ export function isDirect(client: PostgresClient, serverPid: unknown): boolean {
  * `docs/decisions/0056-postgres-timelines.md`.
  */
 export class Timeline {
+  /** The start times of the latest servers. */
+  runs: readonly string[] = []
   readonly #world: World
   readonly #place: Place
   /** Empty where the server does not reveal it. */
@@ -74,6 +78,10 @@ select coalesce(current_setting('althing.timeline', true), '') as timeline, ${in
           timeline,
         },
       )
+    const [run, table] = instance.split('/') as [string, string]
+    if (this.#server !== '' && !this.#server.endsWith(`/${table}`))
+      this.#world.logger.log('error', replaced, { store: this.#place.name })
+    if (run !== this.runs.at(-1)) this.runs = [...this.runs.slice(-7), run]
     this.#timeline = timeline
     this.#server = timeline + instance
     this.#checked = isDirect(client, pid) ? new WeakSet() : undefined

@@ -18,6 +18,7 @@ import { RedisConnection, type ScriptCall } from './redis-connection.ts'
 import { redisError } from './redis-errors.ts'
 import { RedisPlainKeys } from './redis-plain-keys.ts'
 import { type RenewalEngine, renewalEntry } from './renewal-thread.ts'
+import { scripts } from './script.ts'
 import { serverHostsOf } from './server-hosts.ts'
 import { capabilitiesOf, evictedKeys, readSettings, weaknessesOf } from './server-settings.ts'
 import { noAdapter } from '../../cluster/client/client-adapters.ts'
@@ -75,6 +76,7 @@ export async function connectRedis(
     warnOfClientSettings(world, given, place)
     const split = await watchForSplit(world, checked, connection)
     const store = storeOn({ world, checked, server, connection, adapters, split }, found)
+    store.protectTokens = () => void (connection.protectsTokens = true)
     revisionSkips.set(store, (to) => untilReady(world, timeoutMs, redisError, () => connection.skipTo(to)))
     serverSeals.set(store, (part, note) =>
       untilReady(world, timeoutMs, redisError, () => connection.seal(part, note)),
@@ -126,6 +128,7 @@ function storeOn(
     calls,
     place,
     keepBytes,
+    connection,
     reserveShare,
     inspect: () => inspect(opening, partitions),
   })
@@ -163,11 +166,21 @@ function storeOn(
     serverHosts: serverHostsOf(checked),
     ...renewal,
   })
+  Object.assign(store, { serverRuns: runsOf(calls) })
   if (partitions === 0) return store
   const database = Number(('client' in source ? source.client.options : config)?.['db'] ?? 0)
   const mayEvict = evictedKeys(settings) !== 'none'
   const parts = { world, store, connection, timeoutMs, partitions, mayEvict, database, revision, makeRoom }
   return Object.assign(store, { plainKeys: new RedisPlainKeys(parts) })
+}
+
+function runsOf(calls: Calls<ScriptCall, unknown>): () => Promise<readonly string[]> {
+  let runs: readonly string[] = []
+  const call = () => ({ script: scripts.run, args: [] })
+  return async () => {
+    const run = String(await calls.repeat({}, (attempt) => calls.run(call, attempt)))
+    return run === runs.at(-1) ? runs : (runs = [...runs.slice(-7), run])
+  }
 }
 
 async function logOn({ world, server, checked: { place, timeoutMs }, adapters }: Opening): Promise<Log> {

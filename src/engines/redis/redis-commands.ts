@@ -64,6 +64,7 @@ export interface RedisCommandsOptions {
   /** Looks whether the server still keeps what the capabilities say. Never rejects. */
   readonly inspect?: () => Promise<void>
   readonly reserveShare?: ReserveShare
+  readonly connection?: { seenRevision: number }
 }
 
 /** The commands of a store in Redis or Valkey: keys with one hash tag, changed only by scripts. */
@@ -72,6 +73,7 @@ export class RedisCommands implements ServerCommands<ScriptCall, unknown, Encode
   readonly gets: Batches<ByteString, RangeReply, ScriptCall, unknown>
   readonly broadcasts: Batches<Outgoing, unknown, ScriptCall, unknown>
   readonly #place: Place
+  readonly #connection: { seenRevision: number }
   readonly #reserveShare: ReserveShare
   readonly #keepBytes: string
   readonly #run: RunScript
@@ -87,7 +89,9 @@ export class RedisCommands implements ServerCommands<ScriptCall, unknown, Encode
     keepBytes = -1,
     inspect = () => Promise.resolve(),
     reserveShare = withoutBlocks,
+    connection = { seenRevision: 0 },
   }: RedisCommandsOptions) {
+    this.#connection = connection
     this.#reserveShare = reserveShare
     this.#keepBytes = String(keepBytes)
     this.writes = writeBatches(place, calls.world.random, this.#keepBytes)
@@ -112,7 +116,9 @@ export class RedisCommands implements ServerCommands<ScriptCall, unknown, Encode
   txnReplyOf(reply: unknown, txn: TxnMutation): TxnReply {
     const [head] = reply as readonly unknown[]
     if (typeof head !== 'number' && String(head) === 'no-space') this.isFull = true
-    return txnReplyOf(accepted(reply) as RawTxnReply, txn)
+    const decoded = txnReplyOf(accepted(reply) as RawTxnReply, txn)
+    this.#connection.seenRevision = Math.max(this.#connection.seenRevision, decoded.revision)
+    return decoded
   }
 
   numberOf(reply: unknown): number {

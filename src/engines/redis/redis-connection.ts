@@ -57,6 +57,10 @@ const writes = new Set(['apply', 'runJobs', 'addJob'])
 export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, unknown> {
   /** Rises with each reconnect, which may lead to another server. */
   connectCount = 0
+  /** Set once a block needs fencing tokens. */
+  protectsTokens = false
+  /** The highest revision that the server has acknowledged. */
+  seenRevision = 0
   readonly #options: RedisConnectionOptions
   readonly #closing = sharedAbortController()
   #identity: string
@@ -64,6 +68,9 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
   #link: Link | undefined
   #opening: Promise<Link> | undefined
   #failures = 0
+  /** Queue scripts do not read the server's run, so each new connection is checked first. */
+  #protected: Link | undefined
+  #protecting: Promise<void> | undefined
 
   constructor(options: RedisConnectionOptions) {
     this.#options = options
@@ -102,6 +109,8 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
 
   async run(compose: () => ScriptCall | LinkCall, attempt: Attempt): Promise<unknown> {
     const link = this.#ready ?? (await this.link())
+    if (this.protectsTokens && this.#protected !== link)
+      await (this.#protecting ??= this.#protect(link).finally(() => (this.#protecting = undefined)))
     if (link.isOver) throw new Error('the connection to Redis was closed')
     const call = attempt.send(compose)
     try {
@@ -115,8 +124,7 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
       return await link.run(script, all, [this.#identity, ...args])
     } catch (error) {
       if (hasDoneNothing(error)) attempt.wasSent = false
-      const word = replyCodeOf(error)
-      throw word === 'ALTHINGGONE' || word === 'ALTHINGOTHER' ? await this.#lost(error) : error
+      throw await this.#handled(error)
     }
   }
 
@@ -163,6 +171,7 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
     // A store that is lost later comes back in the form that its clients use.
     if (this.#identity === '') this.#founding = { partitions, isGuarded }
     this.#identity = identity.toString()
+    this.#protected = undefined
     return { layout, epoch: epoch.toString(), revision, founding: this.#founding }
   }
 
@@ -176,6 +185,24 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
 
   async skipTo(revision: number): Promise<void> {
     await (await this.link()).run(scripts.skip, this.#options.place.keys, [this.#identity, String(revision)])
+  }
+
+  async #protect(link: Link): Promise<void> {
+    const { place, mayBeginAnew } = this.#options
+    const args = [this.#identity, mayBeginAnew, this.seenRevision].map(String)
+    try {
+      while ((await link.run(scripts.protect, place.keys, args)) === 1);
+    } catch (error) {
+      throw await this.#handled(error)
+    }
+    this.#protected = link
+  }
+
+  /** Prepares for the next attempt, and resolves with what to tell the caller. */
+  async #handled(error: unknown): Promise<unknown> {
+    const word = replyCodeOf(error)
+    if (word === 'ALTHINGMOVED') [this.protectsTokens, this.#protected] = [true, undefined]
+    return word === 'ALTHINGGONE' || word === 'ALTHINGOTHER' ? await this.#lost(error) : error
   }
 
   get #isSealed(): boolean {

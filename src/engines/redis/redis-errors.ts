@@ -15,6 +15,7 @@ const codes: Readonly<Record<string, ErrorCode>> = {
   NOREPLICAS: 'unavailable',
   NOSCRIPT: 'unavailable',
   UNBLOCKED: 'unavailable',
+  ALTHINGMOVED: 'unavailable',
   ALTHINGGONE: 'corrupt',
   ALTHINGOTHER: 'corrupt',
   ALTHINGLATE: 'internal',

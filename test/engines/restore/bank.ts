@@ -177,6 +177,7 @@ function retried<T>(call: () => Promise<T>): Promise<T> {
 export class Bank {
   /** Why each stopped block has stopped. */
   readonly stops = new Map<string, string>()
+  hasPostponedCollection = false
   readonly #books = new Map<string, Promise<Book>>()
   #althing!: Althing
   #pool!: pg.Pool
@@ -186,6 +187,7 @@ export class Bank {
     const bank = new Bank()
     const log = (level: string, message: string, fields?: object): void => {
       const text = message + JSON.stringify(fields)
+      bank.hasPostponedCollection ||= message.startsWith('garbage collection of files waits')
       if (level === 'debug' || !loud.test(JSON.stringify(fields))) return
       if (text.includes('adopt-homes')) bank.stops.set('actors', text)
       if (text.includes('projection') && /`althing|Rebuild/.test(text)) bank.stops.set('events', text)

@@ -114,6 +114,14 @@ export async function redisPart(undo: Undo): Promise<Part> {
   }
 }
 
+async function loseNewer(url: string, copyUrl: string): Promise<string> {
+  const [live, copy] = [await openBlobs(url, s3Login), await openBlobs(copyUrl, s3Login)]
+  const kept = new Set((await copy.list()).blobs.map(({ key }) => key))
+  for (const { key } of (await live.list()).blobs) if (!kept.has(key)) await live.delete(key)
+  await Promise.all([live.close(), copy.close()])
+  return url
+}
+
 export function bucketPart(server: S3Server, name: string): Part {
   const [url, copyUrl] = [server.url(name), server.url(`${name}-copy`)]
   return {
@@ -123,7 +131,7 @@ export function bucketPart(server: S3Server, name: string): Part {
       if (incident !== 'drop')
         for (const { key } of (await from.list()).blobs) await to.put(key, (await from.get(key)).body)
       await Promise.all([from.close(), to.close()])
-      return async () => copyUrl
+      return async () => (incident === 'failover' ? loseNewer(url, copyUrl) : copyUrl)
     },
   }
 }

@@ -24,6 +24,8 @@ export interface KafkaSetUp {
   readonly listeners?: readonly ('SSL' | 'SASL_SSL' | 'SASL_PLAINTEXT')[]
   /** Gives the address that a broker advertises for its plain listener: that of a proxy. */
   readonly advertise?: (address: string) => Promise<string>
+  /** An idle, single broker whose data it starts with. */
+  readonly copyOf?: KafkaServers
   /** For benchmarks: Java optimises fully, and starts more slowly. */
   readonly isOptimised?: boolean
 }
@@ -120,6 +122,7 @@ export class KafkaServers {
     listeners = [],
     advertise,
     isOptimised,
+    copyOf,
   }: KafkaSetUp): Promise<void> {
     const names = ['CONTROLLER', 'PEERS', 'PLAINTEXT', ...listeners]
     const ports = await reservePorts(brokers * names.length)
@@ -153,7 +156,9 @@ export class KafkaServers {
           .map((each) => each.join('='))
           .join('\n'),
       )
-      await runWithKafka('kafka.tools.StorageTool', 'format', '-t', 'YWx0aGluZy1pbi10ZXN0cw', '-c', file)
+      if (copyOf !== undefined)
+        execFileSync('cp', ['-a', path.join(copyOf.#folder.path, '0'), this.#folder.path])
+      else await runWithKafka('kafka.tools.StorageTool', 'format', '-t', 'YWx0aGluZy1pbi10ZXN0cw', '-c', file)
       this.#commands.push([
         ...(isOptimised === true ? [] : quickStart),
         ...javaArguments(),

@@ -188,3 +188,15 @@ test('a missing database is a problem, and a missing URL only a warning', () =>
     ] as const)
       expect(await plugin.findings({ ...access, openHome })).toMatchObject([{ severity }, { severity }])
   }))
+
+test('host() rejects a wrong home that answers slowly, and resolves beside a silent one', () =>
+  simulate(1, async (world) => {
+    const { access } = await openBank(world)
+    const hostWith = (delayMs: number) => {
+      const openHome = () => pause(world, delayMs).then(() => access.openHome('a'))
+      const service = new ActorService({ ...access, openHome, keeper: new LeaseKeeper(access.store, world) })
+      return service.open('accounts', { state: {}, partitions: 4, methods: { get: () => 0 } }).host()
+    }
+    await expect(hostWith(12_000)).rejects.toThrow("the URL of the home 'b'")
+    await hostWith(3_600_000)
+  }))

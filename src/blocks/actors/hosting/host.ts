@@ -11,7 +11,14 @@ import { keeps } from '../../../core/contracts/compatibility.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
-import { abortedError, pause, pollUntil, settledWithin, untilFired } from '../../../core/contracts/waiting.ts'
+import {
+  abortedError,
+  pause,
+  pollUntil,
+  settledWithin,
+  untilAborted,
+  untilFired,
+} from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { Connection, Listener, Timer } from '../../../core/contracts/world.ts'
 import { defaultPeerAddress, loopbackAddress } from '../../../core/peers/peer-address.ts'
@@ -45,6 +52,8 @@ interface Term {
 const rejoinMs = 250
 const startMsMax = 5_000
 const homeCheckMs = 2_000
+/** A home that is silent for this long counts as down, even if its client has a longer timeout. */
+const homeSilenceMs = 15_000
 
 /** Hosts actors until it is closed. After the loss of a lease it joins again as a new host. */
 export class Host implements ActorHost, LocalHost {
@@ -89,7 +98,7 @@ export class Host implements ActorHost, LocalHost {
     }
     try {
       throwIfEnded()
-      await host.#start(throwIfEnded)
+      await host.#start(throwIfEnded, signal)
     } catch (error) {
       await host.close()
       throw error
@@ -153,7 +162,7 @@ export class Host implements ActorHost, LocalHost {
     return this.#closed
   }
 
-  async #start(throwIfEnded: () => void): Promise<void> {
+  async #start(throwIfEnded: () => void, signal?: AbortSignal): Promise<void> {
     const { world } = this.#parts
     const until = (isSo: () => boolean) =>
       pollUntil(
@@ -169,23 +178,26 @@ export class Host implements ActorHost, LocalHost {
     this.#caller.follow()
     // A host with the wrong settings must not be listed, or others would hand actors to it.
     await until(() => this.#caller.view !== undefined)
-    await this.#checkHomes()
+    const checked = this.#checkHomes()
+    const untilChecked = (ms: number) =>
+      checked && Promise.race([checked, untilAborted(settledWithin(world, checked, ms), signal)])
+    // A slow home delays only the result, and not the actors of the other homes.
+    await untilChecked(homeCheckMs)
     await this.#join()
     this.#serving = this.#serve()
     await until(() => this.silo?.isListed === true && !this.silo.rebalancer.hasClaims)
+    await untilChecked(homeSilenceMs)?.then(throwIfEnded)
   }
 
   /** Rejects if this process has no URL for a home, or a wrong one. A home that is down does not stop it. */
-  async #checkHomes(): Promise<void> {
+  #checkHomes(): Promise<unknown> | undefined {
     const homes = this.#caller.view?.homes
-    if (homes === undefined) return
+    if (homes === undefined) return undefined
     const locator = new Locator(this.#parts, this.#parts.kind.keys, homes)
-    const errors: unknown[] = []
     const opened = [...new Set(homes.of)].map((name) =>
-      locator.open(name).catch((error: unknown) => errors.push(error)),
+      locator.open(name).catch((error: unknown) => isRefusal(error) && Promise.reject(error)),
     )
-    await settledWithin(this.#parts.world, Promise.all(opened), homeCheckMs)
-    if (errors.some(isRefusal)) throw errors.find(isRefusal)
+    return Promise.all(opened)
   }
 
   async #listen(): Promise<void> {

@@ -1,6 +1,6 @@
 import { pause } from '../../../core/contracts/waiting.ts'
 import { putJson } from '../../../core/block/key-operations.ts'
-import { generationMs } from '../../../core/block/pairing.ts'
+import { answerMs, generationMs } from '../../../core/block/pairing.ts'
 import { untilTickMs, forUpkeep } from '../../../core/contracts/beat.ts'
 import type { FiguresRecord } from '../actor-keys.ts'
 import { receiptStepMs } from '../receipts/receipts.ts'
@@ -17,6 +17,7 @@ export function startUpkeep(silo: Silo): void {
   let ticks = 0
   void every(silo, tickMs, (periods) => {
     if (++ticks % Math.round(1_000 / tickMs) === 0) silo.deliveries.tick()
+    if (ticks % Math.round(answerMs / tickMs) === 0) silo.homes.answerClaims()
     silo.writer.tick()
     silo.catalog.tick(Math.ceil(idleMs / tickMs), periods)
     silo.attempts.tick()

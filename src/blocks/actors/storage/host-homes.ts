@@ -1,5 +1,6 @@
 import { errorText } from '../../../core/base/error-text.ts'
-import { putJson } from '../../../core/block/key-operations.ts'
+import { putJson, recordIn } from '../../../core/block/key-operations.ts'
+import type { PairRecord } from '../../../core/block/pairing.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import type { View } from '../directory.ts'
@@ -59,13 +60,34 @@ export class HostHomes {
       if (this.#reach[name] === true) void this.#checkPairing(name)
   }
 
-  async #checkPairing(name: string): Promise<void> {
+  /** Shows a clone that its original is in use. Two hosts do so, in case one has died. */
+  answerClaims(): void {
+    const { view, id } = this.#silo
+    if (!view.hosts.slice(0, 2).some((host) => host.id === id)) return
+    // The next regular check reports an outage.
+    for (const name of this.locator.homes?.names ?? [])
+      if (name !== mainHome && this.#reach[name] === true) this.#answerClaim(name).catch(() => {})
+  }
+
+  async #answerClaim(name: string): Promise<void> {
+    const stores = [this.#silo.store, await this.locator.open(name)]
+    if (stores.every((store) => store.serverRuns === undefined)) return
+    const replies = await Promise.all(
+      stores.map((store) => store.range({ key: this.locator.keys.pair(name) })),
+    )
+    if (replies.some(({ kvs: [kv] }) => kv && recordIn<PairRecord>(kv).claimedAtMs !== undefined))
+      await this.#checkPairing(name, true)
+  }
+
+  async #checkPairing(name: string, isClaimed = false): Promise<void> {
     if (name === mainHome) return
     const { view, id } = this.#silo
     try {
       const pairing = this.locator.pairing(name, await this.locator.open(name))
       // A backup holds the lock of moves, and its snapshots must have one generation.
-      await (view.hosts[0]?.id === id && view.hasMover !== true ? pairing.renew() : pairing.check())
+      await (isClaimed || view.hosts[0]?.id === id
+        ? pairing.renew(view.hasMover === true ? 0 : 1)
+        : pairing.check())
     } catch (error) {
       void this.#silo.report('could not confirm that a home of actors belongs to this store', error, {
         home: name,

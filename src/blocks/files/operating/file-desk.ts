@@ -44,7 +44,7 @@ export async function withBlobs<T>(
 /** Skips `work` if the store has never had files. */
 export function withBucket(
   desk: BlobDesk,
-  work: (bucket: Bucket) => Promise<void> | undefined,
+  work: (bucket: Bucket) => Promise<unknown> | undefined,
 ): Promise<void> {
   return withBlobs(desk, async (blobs) => {
     const [identity] = (await desk.store.range({ key: fileKeys.identity })).kvs

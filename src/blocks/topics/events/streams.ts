@@ -332,7 +332,10 @@ export class Streams {
       ? untilAborted(this.#reads.pass(this.#parts.world.clock, call.signal, read), call.signal)
       : read())
     if (records.length === 0 && next <= offset)
-      throw refusal('unavailable', `offset ${offset} of ${from.topic}/${from.partition} cannot be read yet`)
+      throw refusal(
+        'unavailable',
+        `offset ${offset} of ${from.topic}/${from.partition} cannot be read yet; if this persists, the topic has lost messages`,
+      )
     return records[0]?.value
   }
 

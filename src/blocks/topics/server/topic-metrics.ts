@@ -2,6 +2,7 @@ import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { seconds, byName, type Series } from '../../../core/metrics/metric-table.ts'
 import { blockMetrics, type Scrape } from '../../../server/metrics/block-metrics.ts'
 import { isAdopted } from '../log-owner.ts'
+import { LogPairing } from '../log-pairing.ts'
 import { reportTopics } from '../operating/topic-report.ts'
 import { topicsPrefix } from './log/topic-catalog.ts'
 import { stuck } from '../../../server/diagnosis/finding.ts'
@@ -16,14 +17,16 @@ export const plugin = blockMetrics({
   read: readTopics,
   paired: {
     option: 'log',
-    async probe({ store, openLog }, signal) {
+    async probe({ store, world, openLog }, signal) {
       const log = await openLog?.()
       try {
         await log?.topics({ signal })
+        if (log?.place === undefined) return
+        await isAdopted(store, log.place)
+        await new LogPairing(store, world, log).check()
       } finally {
         await log?.close()
       }
-      if (log?.place !== undefined) await isAdopted(store, log.place)
     },
   },
   findings: (topics, nowMs) =>

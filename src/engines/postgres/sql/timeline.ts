@@ -18,6 +18,8 @@ const compareOrigin = (schema: string): string => `
       'system', v_system, 'major', current_setting('server_version_num')::int / 10000));
     v_is_moved := (((v_known.reply->'origin') || v_origin) @> (v_known.reply->'origin')) is false;
     v_is_copy := v_is_moved and (v_origin->'table' <> v_known.reply#>'{origin,table}' or v_origin->'major' = v_known.reply#>'{origin,major}');
+    -- 0.3 recorded no origin. It created the table of migrations first, but a dump creates tables by name.
+    if v_known.reply->'origin' is null then v_is_copy := '${schema}.keys'::regclass::oid < '${schema}.migrations'::regclass::oid; end if;
     -- A role that cannot see some of the ids keeps them.
     if not v_is_moved then v_origin := coalesce(v_known.reply->'origin', '{}') || v_origin; end if;`
 
@@ -108,7 +110,7 @@ const disownLeases = (schema: string): string => `
 const bumpQueues = (schema: string): string => `
     if has_table_privilege(to_regclass('${schema}.job_queues'), 'update') then
       perform set_config('search_path', '${schema}, pg_temp', true);
-      perform pg_advisory_xact_lock(queue_lock(name)) from job_queues where not (v_is_new or v_is_copy) order by name;
+      perform pg_advisory_xact_lock(queue_lock(name)) from job_queues where not (v_is_new or v_is_copy and v_is_moved) order by name;
       update job_store set tick = tick + v_step, token = token + v_step;
       update job_queues set tick = tick + v_step, token = token + v_step;
       if v_is_lost or v_is_copy then update job_queues set last_number = last_number + v_step; end if;

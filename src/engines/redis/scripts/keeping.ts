@@ -205,13 +205,37 @@ for i, member in ipairs(call('ZRANGEBYLEX', OWNED, low, high)) do keys[i] = stri
 return keys
 `
 
-/** Skips ahead to a revision. The log may have no gap, so it is cleared first, a piece for each call. ARGV: store, revision. */
-export const skipMain = String.raw`
-enter()
-refresh()
-local wanted = takeNumber()
-if wanted <= revision then return end
+/** The log may have no gap, so it is cleared first, a piece for each call. */
+const skipping = String.raw`
 purgeUpTo(revision, 20000)
 if purged == revision then revision, purged = wanted, wanted end
 call('HSET', META, 'revision', digits(revision), 'compacted', digits(revision), 'purged', digits(purged))
+`
+
+/** Skips ahead to a revision. ARGV: store, revision. */
+export const skipMain = String.raw`
+enter(false, true)
+refresh()
+local wanted = takeNumber()
+if wanted <= revision then return end${skipping}`
+
+/**
+ * Keeps tokens rising on a server that may have lost writes; see decision 138. Other scripts fail until `tokenRun` is this run.
+ * ARGV: store, whether the client found the server unsafe, the highest revision that it has seen. -> 1 if it must run again
+ */
+export const protectMain = String.raw`
+enter(false, true)
+refresh()
+local known, info = call('HGET', META, 'tokenRun'), call('INFO', 'persistence', 'replication')
+local isUnsafe = take() == 'true' or string.find(info, 'aof_enabled:0') or string.find(info, 'second_repl_offset:%d')
+local highest = math.max(revision, takeNumber())
+-- Data of 0.3 has no mark, but its epoch tells whether it came to this server in the last ten minutes.
+local isMoved = known ~= run and (known or call('LLEN', EPOCHS) > 1 and now / 1000 - string.match(epoch, ':(%d+)') < 600)
+if known == 'lost' or highest > revision or isMoved and isUnsafe then
+  -- An earlier skip may be lost too, so the target follows the clock: 100 revisions for each millisecond since 2025.
+  local wanted = math.max(highest + 1e9, (now - 1735689600000) * 100)${skipping}
+  if revision < wanted then run = 'lost' end
+end
+if known ~= run then call('HSET', META, 'tokenRun', run) end
+return run == 'lost'
 `

@@ -53,14 +53,15 @@ local function isWhole()
 end
 
 -- On a primary only, and in the store that the caller means. Learning the server's run takes half of the time.
-local function enter(isWithoutRun)
+local function enter(isWithoutRun, isProtecting)
   local info = isWithoutRun and call('INFO', 'replication') or call('INFO', 'server', 'replication')
   if not string.find(info, 'role:master', 1, true) then fail('READONLY', 'this server is a replica') end
   if not isWithoutRun then run = string.match(info, 'run_id:(%w+)') end
-  local meta = call('HMGET', META, 'id', 'revision', 'compacted', 'purged', 'run', 'epoch', 'leaseEpoch', 'seen', 'nextLease', 'guarded', 'retired')
+  local meta = call('HMGET', META, 'id', 'revision', 'compacted', 'purged', 'run', 'epoch', 'leaseEpoch', 'seen', 'nextLease', 'guarded', 'retired', 'tokenRun')
   local wanted = take()
   if not meta[1] or (meta[10] and not isWhole()) then fail('ALTHINGGONE', 'the store is not there') end
   if meta[1] ~= wanted then fail('ALTHINGOTHER', meta[1]) end
+  if run and meta[12] and meta[12] ~= run and not isProtecting then fail('ALTHINGMOVED', 'the server has changed') end
   revision, compacted, purged = tonumber(meta[2]), tonumber(meta[3]), tonumber(meta[4])
   storedRun, epoch, retired = meta[5], meta[6], tonumber(meta[11] or 0)
   leaseEpoch, seen, nextLease = tonumber(meta[7]), tonumber(meta[8]), tonumber(meta[9])

@@ -21,6 +21,7 @@ import { isBrokerError, kafkaCodes, kafkaError } from './kafka-errors.ts'
 import { fetchRecords } from './kafka-fetch.ts'
 import { KafkaLag } from './kafka-lag.ts'
 import type { KafkaLink } from './kafka-link.ts'
+import { kafkaNotes } from './kafka-notes.ts'
 import type { CheckedKafkaOptions } from './kafka-options.ts'
 import { KafkaProducers } from './kafka-producers.ts'
 import { requests } from './kafka-requests.ts'
@@ -91,6 +92,7 @@ class KafkaTopics implements LogServer {
         const { topics } = await calls.run('read', options, () => cluster.metadata([...names]))
         return new Map(topics.map(({ name, partitions }) => [name, partitions.length]))
       },
+      notes: (id) => kafkaNotes(calls, cluster, id),
       showOffset: (group, of, offset) => this.#lag.show(group, of, offset),
     }
   }

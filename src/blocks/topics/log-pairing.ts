@@ -1,0 +1,119 @@
+import { detached } from '../../core/base/async-context.ts'
+import { bytesFromText } from '../../core/base/bytes.ts'
+import { objectFromBytes } from '../../core/base/json-bytes.ts'
+import { isAbsent, putJson, readKeys, recordIn } from '../../core/block/key-operations.ts'
+import { randomId } from '../../core/block/names.ts'
+import {
+  answerMs,
+  Pairing,
+  type PairRecord,
+  renewalRounds,
+  type SideState,
+  sideInStore,
+} from '../../core/block/pairing.ts'
+import { reportFailure } from '../../core/contracts/background-failure.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import type { Log, LogNotes } from '../../core/contracts/log.ts'
+import type { Store } from '../../core/contracts/store.ts'
+import { pause, settledWithin } from '../../core/contracts/waiting.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { writersPrefix } from './topic-keys.ts'
+
+/** Names the store's notes, so that unrelated stores can share a topic. */
+export const notesKey = `${writersPrefix}logs/@notes`
+const pairKey = `${writersPrefix}logs/@pair`
+export const logRemedy = 'Give a clone a log of its own. If the original is gone, run `althing topics adopt`'
+
+/** Keeps a physical copy of a store away from its original's log. */
+export class LogPairing {
+  readonly #store: Store
+  readonly #world: World
+  readonly #log: Log
+  readonly #pairing: Pairing
+  readonly #closed = new AbortController()
+  #notes: LogNotes | undefined
+  /** The first note goes to a topic that this process uses. */
+  #topic: string | undefined
+  #round: Promise<void> | undefined
+  #refusal: Error | undefined
+
+  constructor(store: Store, world: World, log: Log) {
+    this.#store = store
+    this.#world = world
+    this.#log = log
+    const sides = { store: sideInStore(store, pairKey), part: () => this.#side() }
+    const title = `the log at ${log.place}`
+    this.#pairing = new Pairing({ world, ...sides, title, remedy: logRemedy, isImmutable: true })
+  }
+
+  /** Rejects only with `conflict`: publishing must work without access to the notes. */
+  async check(): Promise<void> {
+    const [id, pair] = await readKeys(this.#store, [notesKey, pairKey])
+    this.#notes = id && pair && this.#log.shared?.notes?.(recordIn(id))
+    if (this.#notes !== undefined) await this.#pairing.check().catch((error: unknown) => this.#failed(error))
+    if (this.#refusal !== undefined) throw this.#refusal
+  }
+
+  /** Renews the pairing from the log's first use until it closes. Appends and reads fail while it is refused. */
+  guard(): void {
+    const log = this.#log
+    const [append, read, close] = [log.append.bind(log), log.read.bind(log), log.close.bind(log)]
+    log.append = (to, ...rest) => this.#use(to.topic) ?? append(to, ...rest)
+    log.read = (from, ...rest) => this.#use(from.topic) ?? read(from, ...rest)
+    log.close = async () => {
+      this.#closed.abort()
+      if (this.#round !== undefined) await settledWithin(this.#world, this.#round, 1_000)
+      await close()
+    }
+  }
+
+  #use(topic: string): Promise<never> | undefined {
+    if (this.#topic === undefined) void detached(() => this.#keep())
+    this.#topic = topic
+    return this.#refusal && Promise.reject(this.#refusal)
+  }
+
+  async #keep(): Promise<void> {
+    const { signal } = this.#closed
+    for (let round = 0; !signal.aborted; round++) {
+      this.#round = this.#renew(round % renewalRounds === 0).catch((error: unknown) => this.#failed(error))
+      await this.#round
+      await pause(this.#world, answerMs, signal)
+    }
+  }
+
+  async #renew(isDue: boolean): Promise<void> {
+    if (!isDue && (await this.#side()).record?.claimedAtMs === undefined) return
+    const [id] = await readKeys(this.#store, [notesKey])
+    if (id === undefined) {
+      await this.#store.txn({
+        compare: [isAbsent(notesKey)],
+        then: [putJson(notesKey, randomId(this.#world))],
+      })
+      return await this.#renew(true)
+    }
+    this.#notes = this.#log.shared?.notes?.(recordIn(id))
+    await this.#pairing.renew()
+    this.#refusal = undefined
+  }
+
+  #failed(error: unknown): void {
+    if (isAlthingError(error, 'conflict')) this.#refusal = error
+    if (this.#closed.signal.aborted) return
+    reportFailure(this.#world, 'could not confirm that the log belongs to this store', error)
+    // Brokers log each denial.
+    if (isAlthingError(error, 'permission-denied')) this.#closed.abort()
+  }
+
+  /** A late write can only set the record back, which the next renewal repairs. */
+  async #side(): Promise<SideState> {
+    const found = [...((await this.#notes?.read()) ?? [])]
+    const records = found.flatMap(([, text]) => objectFromBytes(bytesFromText(text)) ?? []) as PairRecord[]
+    const topics = found.length > 0 ? found.map(([topic]) => topic) : [this.#topic as string]
+    return {
+      record: records.sort((a, b) => b.generation - a.generation)[0],
+      incarnation: undefined,
+      replace: async (record) => (await this.#notes?.write(topics, JSON.stringify(record)), true),
+    }
+  }
+}
