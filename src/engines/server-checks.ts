@@ -3,7 +3,12 @@ import type { World } from '../core/contracts/world.ts'
 /** One fact about a server's set-up. `advice` names the setting to change. */
 export type ServerCheck =
   | { readonly severity: 'ok'; readonly message: string }
-  | { readonly severity: 'warning' | 'problem'; readonly message: string; readonly advice: string }
+  | {
+      readonly severity: 'warning' | 'problem'
+      readonly message: string
+      readonly advice: string
+      readonly isAdvisory?: boolean
+    }
 
 /** Opening the store would create tables, and those make a later `pg_restore` fail. */
 export const noStoreYet: ServerCheck = {

@@ -111,10 +111,11 @@ export class Ledger {
   #checkMessage(work: Work, commits: number): void {
     const last = this.runsOf(work).at(-1)
     const dead = this.deadLetters.filter((each) => each === work.name).length
-    const outcomes = commits + dead + Number(last?.end === 'cancelled')
+    const isRetried = this.#program.retries || work.via === 'timer'
+    const isDiscarded = last?.end === 'cancelled' || (last?.end === 'threw' && !isRetried)
+    const outcomes = commits + dead + Number(isDiscarded)
     const isErased = outcomes === 0 && this.#isDestroyed(work.actor)
     this.expect(outcomes === 1 || isErased, 'a tell or timer has exactly one outcome', [work.name, outcomes])
-    const isRetried = this.#program.retries || work.via === 'timer'
     if (work.ending === 'commit' || (work.ending === 'throwOnce' && isRetried))
       this.expect(dead === 0, 'work that can succeed is no dead letter', work.name)
   }

@@ -161,11 +161,25 @@ describe.skipIf(postgresUnavailable() !== undefined)("an administrator's changes
       await Promise.all([althing.queues.open(username).add(1), althing.topics.topic(username).publish(1)])
     }
     await use('giver')
-    await server.query(`do $$ declare t text; begin alter schema given owner to heir;
-      for t in select tablename from pg_tables where schemaname = 'given' loop execute format('alter table given.%I owner to heir', t); end loop; end $$`)
-    await expect(use('heir')).rejects.toThrow('have a new owner')
-    await connect('given')
+    const eachTable = (sql: string) =>
+      server.query(`do $$ declare t text; begin
+      for t in select 'given.' || tablename from pg_tables where schemaname = 'given' loop execute format('${sql}', t); end loop; end $$`)
+    const triggers = () =>
+      server.query(
+        `select pg_get_triggerdef(oid), tgenabled from pg_trigger where tgrelid::regclass::text ~ '^given' order by 1`,
+      )
+    await server.query("create role guest login password 'x'; grant usage on schema given to guest")
+    await server.query('grant select, insert, update, delete on all tables in schema given to guest')
+    await use('guest')
+    const before = await triggers()
+    await eachTable('alter schema given owner to heir; alter table %s owner to heir')
+    await expect(use('guest')).rejects.toThrow('have a new owner')
     await use('heir')
+    await use('guest')
+    expect(await triggers()).toEqual(before)
+    await eachTable('alter schema given owner to giver; alter table %s owner to giver')
+    await connect('given')
+    await use('guest')
   })
 
   test.each([

@@ -163,7 +163,7 @@ describe.skipIf(redisUnavailable())('althing/bullmq connects', () => {
       `redis://${server.address}/2`,
       { ...address, tls: false, password: null, maxRetriesPerRequest: 3, reconnectOnError: () => true },
       { path, db: 2, port: Number(await reservePorts(1)) },
-      new Redis({ ...address, lazyConnect: true }),
+      new Redis({ ...address, username: 'app', password: '', lazyConnect: true }),
     )
     await using named = new Queue('mail', { connection: { ...address, family: 0, connectionName: 'api' } })
     await named.waitUntilReady()

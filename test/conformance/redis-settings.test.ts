@@ -73,7 +73,7 @@ describe.skipIf(redisUnavailable() !== undefined)("an application's Redis", () =
         await web.close()
       }
       const url = `${server.url}?prefix=web:althing`
-      expect(await doctor(url)).toMatchObject([{ severity: 'warning' }])
+      expect(await doctor(url)).toMatchObject([{ severity: 'warning', isAdvisory: true }])
       await visit({ config: configOf('web:'), prefix: 'web:althing' })
       expect(await doctor(url)).toMatchObject([{ severity: 'ok' }])
       expect(await visit({ config: configOf(keyPrefix) })).toEqual([2, ''])

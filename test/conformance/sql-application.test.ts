@@ -50,7 +50,7 @@ async function openPrevious(url: string) {
 }
 
 describe.skipIf(isAbsent)('our tables', () => {
-  test('by default, steps survive a reset, and an inbox and an outbox come back', async () => {
+  test('by default, they are on the search_path, and come back after a reset', async () => {
     const { pool, transactions, reset, count, commit } = await scene()
     const database = postgres(pool)
     const saga = transactions.saga('pay', (saga) =>
@@ -58,13 +58,28 @@ describe.skipIf(isAbsent)('our tables', () => {
     )
     const [inbox, outbox] = [await transactions.inbox(database), await transactions.outbox('shop', database)]
     await Promise.all([saga.run(null), inbox.once('1', nothing)])
+    await pool.query('truncate public.althing_steps')
     await reset()
     await saga.run(null)
-    expect(await count('althing.althing_steps')).toBe(2)
+    expect(await count('public.althing_steps')).toBe(1)
     expect(await inbox.once('2', nothing)).toBe(true)
     await expect.poll(() => commit((each) => outbox.add(each, { topic: 'mail', data: 1 }))).toBeDefined()
-    await pool.query('drop table althing.althing_steps')
-    await saga.run(null)
+  })
+
+  test('a relay passes no settings of its own to a queue', async () => {
+    const { pool, althing, transactions, commit } = await scene()
+    using warn = vi.spyOn(process, 'emitWarning').mockImplementation(nothing)
+    for (const name of ['relayed', 'later']) {
+      althing.queues.open(name).process(nothing)
+      await (await althing.queues.open(name).add(1)).result()
+    }
+    const outbox = await transactions.outbox('shop', postgres(pool))
+    await commit((each) => outbox.add(each, { topic: 'relayed', data: 1 }))
+    outbox.relay()
+    await expect.poll(async () => (await pool.query('table althing_outbox')).rowCount).toBe(0)
+    await althing.queues.open('later', { attempts: 1 }).add(1)
+    await expect.poll(() => warn.mock.calls.join()).toContain('queue later')
+    expect(warn.mock.calls.join()).not.toContain('queue relayed')
   })
 
   test("with a schema, rows survive a reset, and a tenant's own table stays apart", async () => {
@@ -133,7 +148,9 @@ describe.skipIf(isAbsent)('our tables', () => {
     const { url, pool, transactions, reset, count, commit } = await scene()
     const old = (await openPrevious(url)).transactions
     for (const [i, each] of [transactions, old].entries())
-      await each.saga(`pay${i}`, (saga) => saga.transaction('book', postgres(pool), nothing)).run(null)
+      await each
+        .saga(`pay${i}`, (saga) => saga.transaction('book', postgres(pool, { schema }), nothing))
+        .run(null)
     expect(await count('althing.althing_steps')).toBe(2)
     const outbox = await old.outbox('shop', postgres(pool))
     const add = (data: number) => commit((each) => outbox.add(each, { topic: 'mail', key: 'ada', data }))
@@ -178,6 +195,31 @@ describe.skipIf(isAbsent)('a signal in a transaction', () => {
       expect(await elsewhere.signal('1', 'paid', 1, { transaction })).toBe(true)
       expect(warn.mock.lastCall?.[0]).toContain('takes effect at once')
     })
+  })
+
+  test('is sent at once, as in 0.3, only if the transaction cannot hold it', async () => {
+    const [{ pool, transactions }, other, bare] = [await scene(), await scene(), poolOn(server.url)]
+    onTestFinished(() => bare.end())
+    await other.althing.queues.open('mail').add(1)
+    using _ = vi.spyOn(process, 'emitWarning').mockImplementation(nothing)
+    const order = transactions.saga('order', paid)
+    for (const [source, begin, first] of [
+      [pool, 'begin isolation level repeatable read; select', 'outside'],
+      [pool, 'begin', 'outside'],
+      [pool, 'begin read only', 'inside'],
+      [pool, 'begin; set local role pg_monitor', 'inside'],
+      [other.pool, 'begin', 'inside'],
+      [bare, 'begin', 'inside'],
+    ] as const) {
+      const transaction = await source.connect()
+      using _release = { [Symbol.dispose]: () => transaction.release() }
+      await transaction.query(begin)
+      const { id } = await order.start(null)
+      expect(await order.signal(id, 'paid', 'inside', { transaction })).toBe(true)
+      await transaction.query('select; rollback')
+      await order.signal(id, 'paid', 'outside')
+      expect(await order.result(id), begin).toBe(first)
+    }
   })
 
   test('is delivered from its stored form', async () => {

@@ -197,3 +197,13 @@ describe('on its own port', () => {
     expect(await exceptions(server.url, routes, { origin: 'http://127.0.0.1:1' })).toEqual(['get /health'])
   })
 })
+
+test('without a Node.js server, Hono gets compressed scripts, and a fetch handler plain ones', async () => {
+  await using fresh = await open('memory:')
+  const options = { althing: fresh, authorize: () => true, alerts: false }
+  const app = new Hono().use('/admin/*', honoConsole(options))
+  const script = /assets\/[^"]+\.js/.exec(await (await app.request('/admin/')).text())?.[0]
+  const asked = new Request(`http://localhost/admin/${script}`, { headers: { 'accept-encoding': 'gzip' } })
+  const replies = [await app.fetch(asked), await fetchConsole({ ...options, path: '/admin' })(asked)]
+  expect(replies.map(({ headers }) => headers.get('content-encoding'))).toEqual(['gzip', null])
+})

@@ -96,5 +96,11 @@ describe.each(Object.entries(kinds))('a failing %s', (kind, start) => {
   test('ends at reject', () => expectDelays({ attempts: 4 }, [], () => reject('never')))
 
   test('follows retryAfter', () =>
-    expectDelays({ attempts: 2 }, [6_000, 6_000], (run) => retryAfter('6s', 'busy', { counts: run > 1 })))
+    expectDelays({ attempts: 2, ...(kind === 'task' && { backoff: {} }) }, [6_000, 6_000], (run) =>
+      retryAfter('6s', 'busy', { counts: run > 1 }),
+    ))
+
+  if (kind === 'task')
+    test('ignores retryAfter without a backoff, as in 0.3', () =>
+      expectDelays({}, [250, 500], () => retryAfter('6s', 'busy', { counts: false })))
 })

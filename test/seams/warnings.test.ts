@@ -2,6 +2,7 @@
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
 import { Queue, Worker } from '../../src/compat/bullmq/index.ts'
+import { putJson } from '../../src/core/block/key-operations.ts'
 import { messageType } from '../../src/core/messages/types/message-type.ts'
 import { Althing, open } from '../../src/index.ts'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
@@ -35,12 +36,19 @@ async function produce({ queues }: Althing, name: string, ofProducer: object, of
   await (await queues.open(name, ofProducer).add(1)).result()
 }
 
+async function produceFirst({ queues }: Althing, name: string, ofWorker: object) {
+  await queues.open(name, { attempts: 1 }).add(1)
+  await vi.advanceTimersByTimeAsync(2_000)
+  queues.open(name, ofWorker).process(() => {})
+  await vi.advanceTimersByTimeAsync(30_000)
+}
+
 test.each<[string, Use]>([
   ...Object.entries(settings).map(([name, value]): [string, Use] => [
     name,
     (althing) => produce(althing, name, { [name]: value }, {}),
   ]),
-  ['attempts', ({ queues }) => queues.open('alone', { attempts: 1 }).add(1)],
+  ['attempts', (althing) => produceFirst(althing, 'alone', {})],
   ['at', ({ queues }) => queues.open('q').add(1, { delay: 1, at: date })],
   ['afterAny', ({ queues }) => queues.open('q').add(1, { afterAny: true })],
   ['timeZone', ({ queues }) => queues.open('q').repeat('r', 1, { every: '1h', timeZone: 'UTC' })],
@@ -86,6 +94,14 @@ test.each<[string, Use]>([
   [
     'a definition that producer and worker share',
     (althing) => produce(althing, 'shared', settings, settings),
+  ],
+  ['a worker that starts later', (althing) => produceFirst(althing, 'later', { attempts: 1 })],
+  [
+    'a worker of 0.3',
+    async ({ raw, queues }) => {
+      await raw.txn({ then: [putJson('/althing/queues/old/members/a', { program: 'a' })] })
+      await queues.open('old', { attempts: 1 }).add(1)
+    },
   ],
   [
     'a default that only the producer spells out',

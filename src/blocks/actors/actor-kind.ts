@@ -61,6 +61,8 @@ export class ActorKind {
   readonly failsCycles: boolean
   /** Tells are handled as in 0.2: a throw discards one, and a failed wake costs it no attempt. */
   readonly hasPlainTells: boolean
+  /** A tell that is not retried leaves no dead letter. With a policy, only `onThrow: false` has such tells. */
+  readonly discardsTells: boolean
   readonly #targets: readonly ActorTarget[]
 
   constructor(name: string, options: AnyOptions, world: Pick<World, 'compatibility' | 'keepDates'> = {}) {
@@ -108,6 +110,7 @@ export class ActorKind {
     const hasPolicy = this.hasTimeout || options.retry !== undefined
     this.retry = new RetryPolicy(options.retry, hasPolicy)
     this.hasPlainTells = !hasPolicy && keeps(world, 'tell-retries')
+    this.discardsTells = this.hasPlainTells || hasPolicy
     this.version = wholeNumber('version', options.version ?? 1, 1, Number.MAX_SAFE_INTEGER)
     if (migrate !== undefined || this.version > 1) assertFunction('migrate', migrate)
     this.migrate = migrate

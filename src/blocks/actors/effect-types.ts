@@ -53,9 +53,9 @@ export interface ActorRetryPolicy {
   /** The delay between attempts doubles from `first` (default `'1s'`) to `max` (`'5m'`). A duration sets `first`. */
   readonly backoff?: Duration | BackoffOption | undefined
   /**
-   * Also retries a tell whose method throws. If false, the tell becomes a dead letter at once, unless the
-   * error comes from `retryAfter`. Timers are always retried. Default: true if the actor type sets
-   * `retry` or `timeout`.
+   * Also retries a tell whose method throws. If false, the tell is logged and discarded, unless the
+   * error comes from `retryAfter` or `reject`. Timers are always retried. Default: true if the actor type sets
+   * `retry` or `timeout`. With neither, the tell becomes a dead letter at once.
    */
   readonly onThrow?: boolean | undefined
 }

@@ -358,6 +358,7 @@ describe('a tell', () => {
       await counters.tell('a', 'run')
       await sleep(app.world, 5_000)
       expect(runs).toBe(expected)
+      expect(await counters.deadLetters()).toHaveLength(Object.keys(options).length === 0 ? 1 : 0)
     })
   })
 

@@ -8,12 +8,13 @@ type Counts = ReadonlyMap<string, number>
 
 /** A step scans about 1,000 keys. */
 const restMsPerStep = 1_000
-const minRestMs = 60_000
+/** A shorter scan is cheap enough for every scrape. */
+const minReusedSteps = 100
 const lastScans = new WeakMap<PlainKeys, { readonly counts: Counts; readonly untilMs: number }>()
 
 /**
  * The entries of each cache. Redis expires and evicts them unnoticed, so no counter would stay right, and only a scan of all
- * its keys can tell. With `quick`, a scan of several steps is reused.
+ * its keys can tell. With `quick`, a long scan is reused.
  */
 export async function countPlainEntries(
   keys: PlainKeys,
@@ -28,7 +29,7 @@ export async function countPlainEntries(
   for await (const page of keys.scan(plainEntriesPrefix, options, () => steps++))
     for (const name of page.keys.map((key) => nameOfSegment(key.split('/')[1] ?? '')))
       counts.set(name, (counts.get(name) ?? 0) + 1)
-  const restMs = steps === 0 ? 0 : Math.max(minRestMs, steps * restMsPerStep)
+  const restMs = steps < minReusedSteps ? 0 : steps * restMsPerStep
   lastScans.set(keys, { counts, untilMs: clock.monotonicMs() + restMs })
   return counts
 }

@@ -35,7 +35,7 @@ export interface TaskOptions extends ResourceOptions {
   readonly near?: TaskSpec['near']
   /** The maximum number of attempts, including the first. Default: 3. */
   readonly attempts?: number
-  /** The delays between attempts. Default `{ first: '250ms', max: '30s' }`. */
+  /** The delays between attempts. If set, the task also obeys `retryAfter`. Default `{ first: '250ms', max: '30s' }`. */
   readonly backoff?: BackoffOption
   /** The time limit for each attempt. Default: none. */
   readonly timeout?: Duration

@@ -5,8 +5,8 @@ import { pause } from '../../core/contracts/waiting.ts'
 import type { QueueLink } from './queue-link.ts'
 import { type QueueSettingsOptions, queueSettings, settingNames } from './queue-settings.ts'
 
-/** Time for a worker that starts together with the producer. */
-const joinMs = 500
+/** The pauses before each look, until a worker has started. */
+const joinMs = [500, 30_000, 300_000]
 const checked = new WeakSet<QueueLink>()
 
 /**
@@ -21,11 +21,10 @@ export async function checkProducerSettings(
   const given = settingNames.filter((name) => options[name] !== undefined)
   if (given.length === 0 || hasWorker() || checked.has(link) || link.world.isSimulated === true) return
   checked.add(link)
-  await pause(link.world, joinMs, closing)
-  if (hasWorker()) return
-  const members = { ...link.keys.range('members'), limit: 20, skipCount: true }
-  const { kvs } = await detached(() => link.store.range(members, { signal: closing }))
-  const workers = kvs.map((kv) => recordIn<{ settings?: typeof own }>(kv).settings ?? queueSettings())
+  const members = await firstMembers(link, closing, hasWorker)
+  // Workers of 0.3 report neither their version nor their settings.
+  if (members.length === 0 || members.some(({ althing }) => althing === undefined)) return
+  const workers = members.map(({ settings }) => settings ?? queueSettings())
   const own = queueSettings(options)
   const advice = 'pass it where you call process(). add() also takes attempts and backoff'
   for (const name of given)
@@ -35,4 +34,21 @@ export async function checkProducerSettings(
         [name],
         `where the queue ${link.keys.name} only gets jobs, and no running worker reports the same value; ${advice}`,
       )
+}
+
+type Member = { readonly althing?: string; readonly settings?: ReturnType<typeof queueSettings> }
+
+async function firstMembers(
+  { world, store, keys }: QueueLink,
+  signal: AbortSignal,
+  hasWorker: () => boolean,
+): Promise<Member[]> {
+  const page = { ...keys.range('members'), limit: 20, skipCount: true }
+  for (const waitMs of joinMs) {
+    await pause(world, waitMs, signal)
+    if (hasWorker()) break
+    const { kvs } = await detached(() => store.range(page, { signal }))
+    if (kvs.length > 0) return kvs.map(recordIn<Member>)
+  }
+  return []
 }

@@ -10,7 +10,12 @@ import { keys, type SagaRecord, type StepRecord } from './saga-record.ts'
 const searchedKeysMax = 64
 
 /** Rejects while another workflow holds the lock. */
-export async function takeLock(journal: Journal, key: string, attempt: number): Promise<Fence> {
+export async function takeLock(
+  journal: Journal,
+  key: string,
+  attempt: number,
+  failCycles: boolean,
+): Promise<Fence> {
   const { parts, path, job } = journal
   const { revision, replies } = await fencedTxn(parts.store, job.fence, {
     compare: [isAbsent(key), isPresent(keys.open + path)],
@@ -22,7 +27,9 @@ export async function takeLock(journal: Journal, key: string, attempt: number): 
   if (kv !== undefined && recordIn(kv) === path) return { key, token: kv.createRevision }
   const held = `the lock is held by ${decodeURIComponent(kv === undefined ? 'nobody' : recordIn(kv))}`
   const cycle = attempt > 1 && (await deadlockOf(journal, key))
-  throw cycle ? reject(`${held}, in a deadlock: ${cycle}`) : new Error(held)
+  const error = new Error(cycle ? `${held}, in a deadlock: ${cycle}` : held)
+  // Someone may still cancel another workflow of the cycle.
+  throw cycle && failCycles ? reject(error) : error
 }
 
 /**

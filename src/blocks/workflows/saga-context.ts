@@ -215,8 +215,10 @@ export class SagaContext implements Saga {
     if (!execution.goesOn()) await execution.scheduler.halt()
   }
 
-  lock(name: string, options: { readonly waitTimeout?: Duration } = {}): Promise<Fence> {
-    assertKnownOptions(options, ['waitTimeout'])
+  lock(name: string, options: Parameters<Saga['lock']>[1] = {}): Promise<Fence> {
+    assertKnownOptions(options, ['waitTimeout', 'failCycles'])
+    const { failCycles = false } = options
+    if (typeof failCycles !== 'boolean') throw invalidArgument('failCycles', failCycles, 'true or false')
     const key = keys.locks + keySegment('name', name)
     const waitMs = this.#waitMs(`lock ${name}`, 'waitTimeout', options.waitTimeout ?? '30s')
     const { lifecycle, journal, record } = this.#execution
@@ -224,7 +226,7 @@ export class SagaContext implements Saga {
     if (locks.size > locksMax)
       return Promise.reject(refusal('too-large', `a saga may hold at most ${locksMax} locks`))
     lifecycle.note({ locks: [...locks] })
-    const run = ({ attempt }: StepContext): Promise<Fence> => takeLock(journal, key, attempt)
+    const run = ({ attempt }: StepContext): Promise<Fence> => takeLock(journal, key, attempt, failCycles)
     const work = { run, waitMs, timeoutMs: pauses.maxMs, backoff: { ...pauses, maxMs: 1_000 } }
     return this.#activity(`lock ${name}`, work, undefined, { lock: { key, waitMs } })
   }

@@ -207,11 +207,15 @@ export class SagaHandle<Input = unknown, Result = unknown> {
   async signal(id: string, name: string, value?: unknown, options: SignalOptions = {}): Promise<boolean> {
     warnOfUnknownOptions(options, ['key', 'transaction', ...callOptionNames])
     const { key, transaction } = options
-    // Version 0.3 accepted this option on every engine.
-    const joins = isSqlTransaction(transaction) && (await this.#parts.jobs.canStage?.(this.#form.queue))
-    if (!joins) warnOfIgnoredOption("a signal outside a transaction on the store's PostgreSQL", options)
-    const known = { ...callOf(options), key, transaction: joins ? transaction : undefined }
-    return (await this.sendSignal(id, name, value, known)) === 'accepted'
+    // Version 0.3 accepted this option with any transaction, also one whose snapshot is older than the saga.
+    const joins =
+      isSqlTransaction(transaction) &&
+      (await this.#parts.jobs.sqlOf?.(this.#form.queue).sql.canJoin?.(transaction))
+    if (!joins)
+      warnOfIgnoredOption("a signal whose transaction cannot write to the store's PostgreSQL", options)
+    const known = { ...callOf(options), transaction: joins ? transaction : undefined }
+    const readLatest = () => this.#read(id, callOf(options))
+    return (await this.#send(id, this.#signalOf(name, value, key), known, readLatest)) === 'accepted'
   }
 
   /**
@@ -231,12 +235,21 @@ export class SagaHandle<Input = unknown, Result = unknown> {
     options: SignalOptions = {},
   ): Promise<SignalOutcome> {
     assertKnownOptions(options, ['key', 'transaction', ...callOptionNames])
-    const [signal, path] = [this.#signalOf(name, value, options.key), this.#pathOf(id)]
+    return await this.#send(id, this.#signalOf(name, value, options.key), options)
+  }
+
+  async #send(
+    id: string,
+    signal: Parameters<typeof sendSignal>[2],
+    options: SignalOptions,
+    readLatest?: () => Promise<SagaRecord>,
+  ): Promise<SignalOutcome> {
+    const path = this.#pathOf(id)
     if (options.transaction === undefined)
       return (await sendSignal(this.#parts, path, signal, callOf(options))) as SignalOutcome
     const jobs = await this.#sqlJobs('be signalled')
     const staged = { path, signal: { ...signal, key: signal.key ?? jobs.newId() } }
-    return await stageSignal(jobs, options.transaction, staged, callOf(options))
+    return await stageSignal(jobs, options.transaction, staged, callOf(options), readLatest)
   }
 
   /**

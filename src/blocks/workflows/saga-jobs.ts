@@ -166,11 +166,12 @@ export class QueuedSagaJobs implements SagaJobs {
     this.#ids = new Uuids(options.world)
   }
 
-  /** The settings count only where this service works on the queue. */
-  queue(name: string): Queue<string> {
+  /** Only a worker passes settings: an outbox adds jobs to the application's queues. */
+  queue(name: string, settings?: typeof sagaQueue): Queue<string> {
     this.#link(name).excludesOldWorkers = true
-    const queue = this.#opened.get(name) ?? this.#queues.open<string>(name, sagaQueue)
-    this.#opened.set(name, queue)
+    const key = `${settings ? 'worker' : 'producer'} ${name}`
+    const queue = this.#opened.get(key) ?? this.#queues.open<string>(name, settings)
+    this.#opened.set(key, queue)
     return queue
   }
 
@@ -256,7 +257,7 @@ export class QueuedSagaJobs implements SagaJobs {
           throw retryAfter(againMs, errorText(error), { counts: job.mustCount === true })
         })
     }
-    this.#workers.set(queue, this.queue(queue).process(handler, { concurrency }))
+    this.#workers.set(queue, this.queue(queue, sagaQueue).process(handler, { concurrency }))
   }
 
   async stop(queue: string): Promise<void> {

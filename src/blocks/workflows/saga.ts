@@ -266,9 +266,12 @@ export interface Saga {
   pointOfNoReturn(): Promise<void>
   /**
    * Acquires an application-level lock by name, which the saga holds until it ends, even across crashes.
-   * Fails if the lock is not free within `waitTimeout` (default `'30s'`).
+   * Fails if the lock is not free within `waitTimeout` (default `'30s'`). With `failCycles`, a deadlock fails it early.
    */
-  lock(name: string, options?: { readonly waitTimeout?: Duration }): Promise<Fence>
+  lock(
+    name: string,
+    options?: { readonly waitTimeout?: Duration; readonly failCycles?: boolean },
+  ): Promise<Fence>
   /** Ends this run as if it had completed, and starts the function again with an empty history. It keeps the id, the published state and unread signals. */
   continueAsNew(input?: unknown): Promise<never>
   /**

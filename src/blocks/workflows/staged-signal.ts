@@ -9,12 +9,13 @@ import type { SagaParts } from './saga-parts.ts'
 import { keys, placeOf, type SagaRecord, unknownSaga } from './saga-record.ts'
 import { sendSignal, sentIdOf, type SignalOutcome } from './signals.ts'
 
-/** The outcome is that of the saga as the transaction sees it. Throws `not-found`. */
+/** The outcome is that of the saga as the transaction sees it, or else as `readLatest` does. Throws `not-found`. */
 export async function stageSignal(
   jobs: Required<SagaJobs>,
   transaction: SqlTransaction,
   staged: StagedSignal,
   options: WriteOptions,
+  readLatest?: () => Promise<SagaRecord>,
 ): Promise<SignalOutcome> {
   const { path, signal } = staged
   const { sql, queue } = jobs.sqlOf(signal.queue)
@@ -27,6 +28,7 @@ export async function stageSignal(
   // Without the job of a staged start, a worker may just have stored the record.
   saga ??= (await sql.has?.(transaction, queue, stagedJobOf(path))) ? { state: 'running' } : await stored()
   if (await read(keys.sent + sentIdOf(path, signal.name, signal.key))) return 'duplicate'
+  saga ??= await readLatest?.()
   if (saga === undefined) throw unknownSaga(path)
   if (saga.state !== 'running') return 'ended'
   const data = { ...staged, startMs: saga.atMs }

@@ -194,7 +194,10 @@ async function doctor(options: DoctorOptions): Promise<void> {
   const findings = await (isCluster ? examineCluster : examineEngine)(world, url, options)
   await print(options.json, { findings }, formatFindings(findings))
   const has = (wanted: Severity): boolean =>
-    findings.some(({ severity, check }) => severity === wanted && !workChecks.some((each) => each === check))
+    findings.some(
+      ({ severity, check, isAdvisory }) =>
+        severity === wanted && !isAdvisory && !workChecks.some((each) => each === check),
+    )
   if (has('problem')) process.exitCode = 1
   else if (options.strict === true && has('warning')) process.exitCode = 3
 }

@@ -23,9 +23,9 @@ export function targetOf(connection: string | Record<string, Any>): Target {
     throw invalidArgument('connection', connection, allowed)
   const { isCluster, options, duplicate, sendCommand } = connection
   if (isCluster === true) return { client: connection as RedisClient }
-  // ioredis fills in its defaults, and turns keepAlive off.
+  // ioredis fills in its defaults, and turns keepAlive off. It takes an empty value as unset.
   if (isCluster === false && options)
-    return ofOptions({ ...options, url: undefined, keepAlive: options.keepAlive || undefined })
+    return ofOptions({ ...withoutEmpty(options), url: undefined, keepAlive: options.keepAlive || undefined })
   if (duplicate === undefined && sendCommand === undefined) {
     const why = 'in althing/bullmq; pass the result of open(url, { timeout }) as the connection'
     warnOfNoEffect(connection, ['connectTimeout', 'commandTimeout', 'socketTimeout'], why)
@@ -42,6 +42,10 @@ export function targetOf(connection: string | Record<string, Any>): Target {
   const { host, port, path, family, tls, reconnectStrategy: _, ...secure } = socket ?? {}
   if (options?.url && host === undefined && path === undefined) return ofOptions({ url: options.url })
   return ofOptions({ host, port, path, family, username, password, db, tls: tls && secure })
+}
+
+function withoutEmpty(options: object): Record<string, Any> {
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => !['', null, NaN].includes(value)))
 }
 
 function ofOptions(options: Record<string, Any>): Target {

@@ -3,16 +3,35 @@ import { diverged } from '../../core/block/pairing.ts'
 import { type PostgresClient, types } from './library.ts'
 import type { Place } from './place.ts'
 
-/** Our views and `security definer` functions whose owner may not use the tables, each with the statement that repairs it. */
+/** Our views and `security definer` functions whose owner may not use the tables, as the end of a query. */
 const orphans = ({ name, schema }: Place): string => `
-  select format('alter %s owner to %s', object, k.relowner::regrole) from pg_class k, lateral (
-    select 'view ${schema}.' || relname, relowner from pg_class
+  from pg_class k, lateral (
+    select 'view ${schema}.' || relname, relowner, oid, relacl from pg_class
     where relnamespace = k.relnamespace and relname in ('meta', 'leases') and relkind = 'v'
-    union all select 'function ' || oid::regprocedure, proowner from pg_proc
+    union all select 'function ' || oid::regprocedure, proowner, oid, proacl from pg_proc
     where pronamespace = k.relnamespace and prosecdef and replace(proconfig[1], '"', '') = 'search_path=${name}, pg_temp'
       and proname ~ '^(flush_seen|mark_at_commit|watch_spans|log_mark_change|log_commit_events|check_staged_end|catch_up_(job|log)_.*)$'
-  ) ours(object, owner)
+  ) ours(object, owner, id, acl)
   where k.relnamespace = to_regnamespace('${schema}') and k.relname = 'keys' and not has_table_privilege(owner, k.oid, 'select')`
+
+const handOver = `format('alter %s owner to %s', object, k.relowner::regrole)`
+
+/** The schema's owner may not alter another role's objects, but may drop them. So it creates them again, with their grants and triggers. */
+const recreation = (place: Place): string => `do $do$ begin
+  perform pg_advisory_xact_lock(hashtextextended('${place.schema}_patch', 0)), set_config('lock_timeout', '2s', true);
+  execute array_to_string(array(
+    with lost as (select ours.*, object ~ '^view' as is_view, ${handOver} as hand_over ${orphans(place)})
+    select sql from lost, lateral (
+      values (2 - is_view::int, 'drop ' || object), (5, hand_over), (3 + is_view::int,
+        case when is_view then format('create %s as %s', object, pg_get_viewdef(id)) else pg_get_functiondef(id) end)
+      union all select 6, format('grant %s on %s to %s', privilege_type, regexp_replace(object, '^view', 'table'),
+        case grantee when 0 then 'public' else grantee::regrole::text end) from aclexplode(acl) where grantee <> owner
+      union all select step.* from pg_trigger t, lateral (values
+        (0, format('drop trigger %I on %s', tgname, tgrelid::regclass)), (7, pg_get_triggerdef(t.oid)),
+        (8, case tgenabled when 'R' then format('alter table %s enable replica trigger %I', tgrelid::regclass, tgname) end)
+      ) step where not is_view and tgfoid = id
+    ) steps(place, sql) order by place), '; ');
+end $do$`
 
 /**
  * Looks for changes by an administrator that PostgreSQL does not carry through. After a rename, the functions still name
@@ -24,7 +43,7 @@ export async function checkAlteredSchema(
   mayMigrate: boolean,
 ): Promise<void> {
   const { name, schema } = place
-  const text = `select substring(prosrc from '"([a-z0-9_]+)"[.]epoch') as "firstName", array_to_string(array(${orphans(place)}), '; ') as repair,
+  const text = `select substring(prosrc from '"([a-z0-9_]+)"[.]epoch') as "firstName", array_to_string(array(select ${handOver} ${orphans(place)}), '; ') as repair,
   prosrc !~ 'store_leases' and to_regclass('${schema}.store_leases') is not null as "isMixed"
 from pg_proc where proname = 'keep_alive' and pronamespace = to_regnamespace('${schema}')`
   const { firstName, repair, isMixed } = (await client.query({ text, types })).rows[0] ?? {}
@@ -45,6 +64,7 @@ from pg_proc where proname = 'keep_alive' and pronamespace = to_regnamespace('${
   )
   if (!mayMigrate) throw denied
   await client.query({ text: repair, types }).catch((error: Error & { readonly code?: string }) => {
-    throw error.code === '42501' ? denied : error
+    if (error.code !== '42501') throw error
+    return client.query({ text: recreation(place), types }).catch(() => Promise.reject(denied))
   })
 }

@@ -12,7 +12,7 @@ const factsQuery = `select pg_backend_pid() as pid,
   current_setting('autovacuum') = 'on' as vacuums,
   coalesce(has_schema_privilege(to_regnamespace($1), 'usage'), has_database_privilege(current_database(), 'create')) and not exists (
     select from pg_class c, unnest('{select,insert,update,delete}'::text[]) privilege
-    where relnamespace = to_regnamespace($1) and relkind = 'r' and relname !~ 'migrations$|^althing_' and not has_table_privilege(c.oid, privilege)
+    where relnamespace = to_regnamespace($1) and (relkind = 'r' or relname in ('meta', 'leases')) and relname !~ 'migrations$|^althing_' and not has_table_privilege(c.oid, privilege)
   ) as permitted,
   not exists (select from pg_class where relnamespace = to_regnamespace($1) and relname in ('keys', 'meta')) and current_setting('transaction_read_only') = 'off'
     and coalesce(has_schema_privilege(to_regnamespace($1), 'create'), has_database_privilege(current_database(), 'create')) as creates,
@@ -37,12 +37,9 @@ function otherStores({ others }: Row, own: string): ServerCheck[] {
   const message = `this database has other Althing stores: clients of the schema ${own} share no jobs, locks or data with clients of ${others}`
   const stores = [own, ...others.split(', ')]
   if (!stores.includes('public') || !stores.includes(defaultSchema)) return [{ severity: 'ok', message }]
-  return [
-    warning(
-      message,
-      'a pool or config ignores ?schema= in its URL. Give all processes of one application the same schema',
-    ),
-  ]
+  const advice =
+    'a pool or config ignores ?schema= in its URL. Give all processes of one application the same schema'
+  return [{ severity: 'warning', message, advice, isAdvisory: true }]
 }
 
 function replication(facts: Row): ServerCheck {
@@ -63,7 +60,7 @@ function* risks(facts: Row, client: PostgresClient, schema: string): Generator<S
       message: `this role cannot create or use the tables in ${schema}`,
       advice: `run migratePostgres as the owner, then: grant usage on schema ${schema} to ROLE; grant select, insert, update, delete on all tables in schema ${schema} to ROLE`,
     }
-  if (facts.outdated === true) yield { severity: 'warning', ...unsharedSyncs }
+  if (facts.outdated === true) yield { severity: 'warning', ...unsharedSyncs, isAdvisory: true }
   if (facts.syncs !== true)
     yield warning('a PostgreSQL crash can lose commits', 'set fsync and full_page_writes to on')
   if (facts.vacuums !== true)

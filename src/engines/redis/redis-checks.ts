@@ -62,7 +62,11 @@ async function otherStores(
     )
     if (others.length === 0) return []
     const { message, advice } = splitWarning(place.name, others)
-    return [isNamed && !isRegistered ? { severity: 'ok', message } : { severity: 'warning', message, advice }]
+    return [
+      isNamed && !isRegistered
+        ? { severity: 'ok', message }
+        : { severity: 'warning', message, advice, isAdvisory: true },
+    ]
   } catch (error) {
     throw redisError(error)
   } finally {

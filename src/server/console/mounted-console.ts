@@ -115,7 +115,8 @@ export class MountedConsole<Native> {
     const { method, signal } = asked.request
     const headers = new Headers([...asked.request.headers])
     // Next.js would compress a compressed reply again.
-    if (asked.outgoing === undefined) headers.delete('accept-encoding')
+    const mayBeNext = this.#sharedAs !== undefined || process.env['NEXT_RUNTIME'] !== undefined
+    if (mayBeNext && asked.outgoing === undefined) headers.delete('accept-encoding')
     const given = method === 'GET' || method === 'HEAD' ? null : await asked.body()
     const isParsed = given !== null && 'parsed' in given
     const body = isParsed ? JSON.stringify(given.parsed) : given

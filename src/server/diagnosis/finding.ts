@@ -60,9 +60,11 @@ export interface Finding {
   readonly subject?: string
   /** For how long it has been so, as far as that is known. */
   readonly forMs?: number
+  /** A deploy or a shared server can cause it, so it does not change the exit code of `doctor`. */
+  readonly isAdvisory?: boolean
 }
 
-export type About = Pick<Finding, 'command' | 'node' | 'subject' | 'forMs'>
+export type About = Pick<Finding, 'command' | 'node' | 'subject' | 'forMs' | 'isAdvisory'>
 
 /** What there is to look at. */
 export interface Examination {

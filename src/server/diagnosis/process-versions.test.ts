@@ -56,7 +56,7 @@ test('doctor warns of all workers but the newest', async () => {
   await althing.raw.txn({ then })
   expect(workerFindings(await workerVersions(althing.raw))).toMatchObject([
     { severity: 'ok', message: 'hosts and workers with version 0.10.0: d' },
-    { severity: 'warning', message: 'hosts and workers with version 0.9.0: c' },
+    { severity: 'warning', message: 'hosts and workers with version 0.9.0: c', isAdvisory: true },
     { severity: 'warning', message: expect.stringMatching(/too old to say.*: a; b$/) },
   ])
 })

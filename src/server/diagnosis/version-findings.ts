@@ -37,7 +37,9 @@ export function workerFindings(workers: readonly ProcessVersion[]): Finding[] {
     const more = names.length > maxNamed ? `; and ${names.length - maxNamed} more` : ''
     const message = `hosts and workers with ${versionPhrase(version)}: ${names.slice(0, maxNamed).join('; ')}${more}`
     const about = { subject: `workers ${shownVersion(version)}` }
-    return i === 0 ? ok('version', message, about) : warning('version', message, finishUpgrade, about)
+    return i === 0
+      ? ok('version', message, about)
+      : warning('version', message, finishUpgrade, { ...about, isAdvisory: true })
   })
 }
 

@@ -310,6 +310,7 @@ export const finding = z
     node: whole.optional().describe('the affected member; absent if the finding concerns the whole cluster'),
     subject: z.string().optional().describe('the affected group or file'),
     forMs: z.number().optional().describe('how long the condition is known to have lasted, in milliseconds'),
+    isAdvisory: z.boolean().optional().describe('true if a deploy or a shared server can cause it'),
   })
   .meta({ id: 'Finding' }) satisfies Describes<Finding>
 

@@ -27,11 +27,11 @@ export async function meteredPostgres(): Promise<MeteredServer & { readonly admi
   }
 }
 
-export async function meteredRedis(): Promise<MeteredServer> {
+export async function meteredRedis(): Promise<MeteredServer & Pick<RedisServer, 'command'>> {
   const server = await RedisServer.start()
   const work = async () =>
     Number(/total_commands_processed:(\d+)/.exec(String(await server.command('INFO', 'stats')))?.[1])
-  return { url: server.url, work, stop: () => server.stop() }
+  return { url: server.url, work, command: server.command.bind(server), stop: () => server.stop() }
 }
 
 /** The least of several runs, which leaves out cold caches and background work. */

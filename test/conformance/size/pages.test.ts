@@ -51,7 +51,7 @@ async function expectFlatPages(server: MeteredServer): Promise<void> {
 }
 
 describe.skipIf(redisUnavailable() !== undefined)('on Redis', () => {
-  let server: MeteredServer
+  let server: Awaited<ReturnType<typeof meteredRedis>>
   beforeAll(async () => void (server = await meteredRedis()))
   afterAll(() => server?.stop())
 
@@ -67,7 +67,9 @@ describe.skipIf(redisUnavailable() !== undefined)('on Redis', () => {
       return (await overview.list({ quick }))[0]?.entries ?? 0
     }
     expect(await entriesAfter(1, true)).toBe(1)
-    expect(await entriesAfter(1_499, true)).toBe(1_500)
+    expect(await entriesAfter(1_498, true)).toBe(1_499)
+    await server.command('eval', "for i = 1, 110000 do redis.call('set', i, 1) end", '0')
+    expect(await entriesAfter(1, true)).toBe(1_500)
     expect(await entriesAfter(1, true)).toBe(1_500)
     expect(await entriesAfter(1, false)).toBe(1_502)
     await overview.clear('n')

@@ -14,7 +14,7 @@ const recountMs = 10_000
 export async function discardTell(turn: Turn, letter: Letter, error: unknown): Promise<void> {
   const { silo, actor, owner } = Turn.draft(turn)
   const { kv, target: method } = letter
-  const isKept = !silo.kind.hasPlainTells && (await reserve(silo, actor.partition, kv.value.length))
+  const isKept = !silo.kind.discardsTells && (await reserve(silo, actor.partition, kv.value.length))
   const fields = { id: actor.id, method, isDeadLetter: isKept, hint: 'set retry.onThrow to retry such tells' }
   silo.warn('an actor method called by tell() threw; it will not be retried', error, fields, true)
   if (!isKept) return

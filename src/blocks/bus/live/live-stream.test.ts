@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, expectTypeOf, test } from 'vitest'
 import { createDeferred } from '../../../core/base/deferred.ts'
 import { putJson } from '../../../core/block/key-operations.ts'
 import {
@@ -281,3 +281,15 @@ test('a silent attempt goes on until its stream is ended, and then stops within 
     }
   })
 })
+
+test('with end: false, the work may end its stream and go on, but an error stops it', () =>
+  simulate(async (app) => {
+    const live = new BusService(app).live('a')
+    const produce = (error?: string) =>
+      live.produce({}, () => live.end({ error }).then(() => sleep(app.world, 5_000)), { end: false })
+    await produce()
+    await expect(produce('stopped')).rejects.toMatchObject(stale)
+    // Frameworks pass further arguments to a route handler.
+    expectTypeOf(live.sse.bind(live)).toExtend<(request: never, response: never, next: number) => unknown>()
+    expectTypeOf(live.response.bind(live)).toExtend<(request: never, next: number) => unknown>()
+  }))

@@ -88,7 +88,8 @@ export class LiveStream<Chunk = string> {
 
   /**
    * Ends the stream from any process, even if no attempt has started. A running attempt fails with
-   * `stale-token` within a second. Returns false if the stream had already ended.
+   * `stale-token` within a second. If it has `end: false` and you pass no `error`, it fails only at its next write.
+   * Returns false if the stream had already ended.
    */
   async end(options: LiveEndOptions = {}): Promise<boolean> {
     assertKnownOptions(options, ['error', 'fence', 'signal', 'timeoutMs'])
@@ -189,6 +190,9 @@ export class LiveStream<Chunk = string> {
    * createServer((request, response) => void althing.bus.live('answer/42').sse(request, response))
    * ```
    */
+  sse(request: LiveRequest, response: ServerResponse, options?: LiveResponseOptions): Promise<void>
+  /** Sends server-sent events in the default format. This form can be bound as a route handler. */
+  sse(request: LiveRequest, response: ServerResponse): Promise<void>
   async sse(request: LiveRequest, response: ServerResponse, options?: LiveResponseOptions): Promise<void> {
     if (typeof response?.writeHead !== 'function')
       throw invalidArgument(
@@ -200,6 +204,9 @@ export class LiveStream<Chunk = string> {
   }
 
   /** Like {@link sse}, but returns a Fetch API `Response` for Fastify and Hono. */
+  response(request: LiveRequest, options?: LiveResponseOptions): Response
+  /** Returns a `Response` in the default format. This form can be bound as a route handler. */
+  response(request: LiveRequest): Response
   response(request: LiveRequest, options?: LiveResponseOptions): Response {
     return sseResponse(this.#parts, this.#key, checked(request), this.#encoderOf(options))
   }

@@ -3,7 +3,7 @@ import { detached } from '../../../core/base/async-context.ts'
 import type { Addressee } from '../../../core/block/addressed-watch.ts'
 import { fenceCompare } from '../../../core/block/fencing.ts'
 import { insist } from '../../../core/block/insist.ts'
-import { writtenAt } from '../../../core/block/key-operations.ts'
+import { recordIn, writtenAt } from '../../../core/block/key-operations.ts'
 import { withTurn } from '../../../core/block/with-turn.ts'
 import {
   type AlthingError,
@@ -188,12 +188,19 @@ export class LiveWriter {
     this.#parts.heads.remove(this.#key, this.#headWatcher)
   }
 
+  /** With `end: false`, the work may end its own stream and go on. */
+  #isExpectedEnd({ id, state, error }: Head): boolean {
+    const { ends, part } = this.#attempt
+    return !ends && part === undefined && id === this.#head.id && state === 'ended' && error === undefined
+  }
+
   async #checkHead(): Promise<void> {
     const { world, reads } = this.#parts
     const revision = this.#revision
     try {
       const [stored] = await insist(world, this.#stopped.signal, () => reads.read([this.#key]))
       if (this.#saving !== undefined || this.#revision !== revision || this.#hasReturned) return
+      if (stored !== undefined && this.#isExpectedEnd(recordIn(stored))) return
       if (stored?.modRevision !== revision) this.#stop(stored === undefined ? expired() : superseded())
     } catch (error) {
       this.#stop(error)

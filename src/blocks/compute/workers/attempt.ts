@@ -98,7 +98,11 @@ export class Attempt {
       if (outcome !== undefined && 'failure' in outcome)
         logUserError(
           world,
-          failureLevel(this.#isService ? Infinity : task.attempts, failures - uncounted, outcome.wish),
+          failureLevel(
+            this.#isService ? Infinity : task.attempts,
+            failures - uncounted,
+            heeded(task, outcome.wish),
+          ),
           'a compute task failed; it is retried if it has attempts left',
           outcome.failure,
           { task: task.name, id },
@@ -145,7 +149,7 @@ export class Attempt {
 
   /** False: the run may still be there, and must be given back. */
   async #report(task: TaskRecord, outcome: TaskOutcome, isSame: Compare): Promise<boolean> {
-    if ('failure' in outcome) return await this.#fail(outcome.failure, outcome.wish)
+    if ('failure' in outcome) return await this.#fail(outcome.failure, heeded(task, outcome.wish))
     if (this.#isService)
       return await this.#fail({
         reason: 'failed',
@@ -195,4 +199,9 @@ export class Attempt {
     const { store, world, gone } = this.#parts
     return (await insist(world, gone, () => store.txn({ compare, then }, { signal: gone }))).succeeded
   }
+}
+
+/** Tasks of 0.3 ignored `retryAfter`, and could not set `backoff`. */
+function heeded({ backoff }: TaskRecord, wish: RunRecord['wish']): RunRecord['wish'] {
+  return backoff !== undefined || wish?.reason !== undefined ? wish : undefined
 }

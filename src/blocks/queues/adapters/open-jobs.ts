@@ -41,6 +41,7 @@ class LateJobs implements SqlJobStore {
   readonly isAbsent: JobStore['isAbsent'] = (queue, id) => isAbsent(`${prefixOf(queue)}job/${id}`)
   readonly sql: SqlJobs = {
     add: (...given) => this.#use({}, async (jobs) => await sqlOf(jobs).add(...given)),
+    canJoin: (given) => this.#use({}, async (jobs) => 'sql' in jobs && (await sqlOf(jobs).canJoin?.(given))),
     has: (...given) => this.#use({}, async (jobs) => await sqlOf(jobs).has?.(...given)),
     readKey: (...given) => this.#use({}, async (jobs) => await sqlOf(jobs).readKey(...given)),
     end: (...given) => this.#use({}, async (jobs) => await sqlOf(jobs).end(...given)),

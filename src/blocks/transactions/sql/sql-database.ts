@@ -47,8 +47,7 @@ export interface SqlDatabase<Connection> {
 export interface SqlDatabaseOptions {
   /**
    * The schema for Althing's tables in this database, where your migrations leave them alone. Existing tables move
-   * there. Default: outboxes and inboxes follow the `search_path`, and new tables of steps and participants go to
-   * the schema `althing` if it exists.
+   * there. Default: they follow the `search_path`.
    */
   readonly schema?: string
 }

@@ -1,11 +1,8 @@
-// Migration tools drop the tables in `public` that they do not know, so ours go to another schema where they can.
+// Migration tools drop the tables in `public` that they do not know, so an option puts ours in another schema.
 // Version 0.3 looks only along the `search_path`, and finds a view there. See docs/decisions/0129-sql-tables-leave-public.md.
 import { sqlFailureOf, sqlLibraryOf } from '../../../core/contracts/sql-transaction.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { SqlDatabase } from './sql-database.ts'
-
-/** Applications name the other tables in their own SQL, such as grants, so those move only by option. */
-const privateTables = ['althing_steps', 'althing_branches']
 
 /** Tells a table that we have placed from that of a pool whose `search_path` names our schema. */
 const mark = 'Placed here by Althing'
@@ -42,9 +39,7 @@ export async function placeTable<Connection>(
       return [...marked(`alter table ${name} set schema "${schema}"`), ...alias]
     if (visible !== null) return []
     if (usable !== null) return isChosen ? [] : alias
-    const create = marked(`create table ${home} ${definition}`)
-    if (isChosen) return create
-    return writable && privateTables.includes(name) ? [...create, ...alias] : []
+    return isChosen ? marked(`create table ${home} ${definition}`) : []
   }
   const arrange = async (connection: Connection): Promise<void> => {
     await database.query(connection, "select 1 from pg_advisory_xact_lock(hashtext('althing_tables'))")

@@ -53,6 +53,7 @@ class InterimJobs implements SqlJobStore {
   readonly isAbsent: JobStore['isAbsent'] = (queue, id) => this.#keys.isAbsent(queue, id)
   readonly sql: SqlJobs = {
     add: async (...given) => await (await this.#sql()).add(...given),
+    canJoin: (given) => this.#lookIfChanged().then(() => this.#tables?.sql.canJoin?.(given)),
     has: async (...given) => await (await this.#sql()).has?.(...given),
     readKey: async (...given) => await (await this.#sql()).readKey(...given),
     end: async (...given) => await (await this.#sql()).end(...given),
