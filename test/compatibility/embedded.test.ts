@@ -50,7 +50,7 @@ const newerFolders = unreleased()
   .map((recording) => `${recording}/embedded-log`)
   .filter((name) => existsSync(storedFile(`${name}.json.gz`)))
 
-test.each(newerFolders)('%s opens, and its work resumes', async (name) => {
+test.each(effort(newerFolders.slice(-1), newerFolders))('%s opens, and its work resumes', async (name) => {
   const folder = scratchFolder('embedded')
   unpackFolder(readStored(`${name}.json.gz`), folder)
   await using althing = await open(`file:${folder}`, { configKeys: [testMasterKey] })
