@@ -6,9 +6,23 @@ const thread = `
 const { parentPort, workerData: { limitMs, maxBytes } } = require('node:worker_threads')
 let running
 let usage
-const kill = (reason) => {
-  require('node:fs').writeSync(2, running + ' ' + reason + '\\n')
+let session
+const say = (text) => require('node:fs').writeSync(2, text + '\\n')
+const end = (stack) => {
+  say(stack)
   process.kill(process.pid, 'SIGKILL')
+}
+const kill = (reason) => {
+  if (session !== undefined) return
+  say(running + ' ' + reason)
+  setTimeout(() => end('It runs no JavaScript.'), 3000)
+  session = new (require('node:inspector').Session)()
+  session.connectToMainThread()
+  session.on('Debugger.paused', ({ params }) =>
+    end(params.callFrames.map((frame) => '  at ' + frame.functionName + ':' + frame.location.lineNumber).join('\\n')),
+  )
+  session.post('Debugger.enable')
+  session.post('Debugger.pause')
 }
 const timer = setTimeout(() => kill('has blocked the event loop for ' + limitMs + ' ms'), limitMs)
 setInterval(() => {
