@@ -53,6 +53,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     ALTHING_EXECUTOR: 'Internal: the settings of a process that runs compute tasks.',
   },
   System: {
+    NEXT_RUNTIME: 'Set by Next.js. A mounted console then leaves compression to it.',
     NODE_OPTIONS: 'Althing respects a heap limit that is set here.',
     PATH: 'Where to find commands. Script health checks inherit only this variable.',
     SystemRoot: 'On Windows, where to find `taskkill`, which ends child processes.',
