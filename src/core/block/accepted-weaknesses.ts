@@ -1,5 +1,6 @@
 import { prefixRange } from '../base/bytes.ts'
 import { objectFromBytes, jsonBytes } from '../base/json-bytes.ts'
+import { sharedAbortController } from '../base/shared-abort.ts'
 import type { KeyValue, ReadOptions, Store } from '../contracts/store.ts'
 import { untilAborted } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
@@ -47,7 +48,7 @@ export interface AcceptanceNoticesOptions {
  */
 export class AcceptanceNotices {
   readonly #options: AcceptanceNoticesOptions
-  readonly #closing = new AbortController()
+  readonly #closing = sharedAbortController()
   readonly #told: Promise<void>[] = []
 
   constructor(options: AcceptanceNoticesOptions) {
