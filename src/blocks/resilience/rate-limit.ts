@@ -87,7 +87,7 @@ export class PolicyLimit {
   /** Of the calls without a key. */
   readonly limit: RateLimit
   readonly #create: (key?: string) => RateLimit
-  readonly #byKey = new Map<string, RateLimit>()
+  #byKey = new Map<string, RateLimit>()
   #sweptMs = -Infinity
 
   constructor(create: (key?: string) => RateLimit, waitMs: number, calls = Infinity) {
@@ -115,10 +115,13 @@ export class PolicyLimit {
   forgetRefilled(nowMs: number): void {
     if (nowMs - this.#sweptMs < sweepMs) return
     this.#sweptMs = nowMs
+    const { size } = this.#byKey
     for (const [key, limit] of this.#byKey) {
-      if (!(limit instanceof TokenBucket) || limit.left(nowMs) < this.calls) return
+      if (!(limit instanceof TokenBucket) || limit.left(nowMs) < this.calls) break
       this.#byKey.delete(key)
     }
+    // An old map would keep the forgotten buckets from the young collector: see `SlotTable`.
+    if (2 * this.#byKey.size < size) this.#byKey = new Map(this.#byKey)
   }
 
   /** Several at once: to find a map's first key, V8 walks over all that were deleted before it. */

@@ -19,7 +19,7 @@ import type { Delivery, Letter } from './delivery-queue.ts'
 export class Outbox {
   readonly #silo: Silo
   /** The last delivery of each flow. */
-  readonly #tails = new Map<string, Promise<void>>()
+  #tails = new Map<string, Promise<void>>()
   readonly #layouts = new Map<string, Layout>()
   /** Topics that cannot publish in a transaction with the store. */
   readonly #plainTopics = new Set<object>()
@@ -39,6 +39,8 @@ export class Outbox {
       const tail: Promise<void> = Promise.resolve(this.#tails.get(flow)).then(async () => {
         await this.#silo.homes.beforeMoves(this.#attempt(kv, record as EffectRecord, delivery, isLast))
         if (isLast()) this.#tails.delete(flow)
+        // An old map would keep finished deliveries from the young collector: see `SlotTable`.
+        if (this.#tails.size === 0) this.#tails = new Map()
       })
       this.#tails.set(flow, tail)
     }

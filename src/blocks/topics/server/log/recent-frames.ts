@@ -1,9 +1,11 @@
 import { firstWhere } from '../../../../core/base/first-where.ts'
+import { pooledCopy } from '../../../../core/base/pooled-bytes.ts'
 import { type Frame, frameBytes } from './frame.ts'
 
 const bytesMax = 2 * 1024 * 1024
-/** A small frame may keep a large buffer of the network alive. */
 const framesMax = 1_024
+/** A smaller batch is copied, because it may keep 64 KiB of Node's shared pool or of the network alive. */
+const copiedBytesMax = 16 * 1024
 
 /** The newest frames of a partition, for readers that keep up: they are served without a look at a file. */
 export class RecentFrames {
@@ -11,7 +13,9 @@ export class RecentFrames {
   #bytes = 0
 
   add(frame: Frame): void {
-    this.#frames.push(frame)
+    const { batch } = frame
+    const isWasteful = batch.byteLength < Math.min(copiedBytesMax, batch.buffer.byteLength / 4)
+    this.#frames.push(isWasteful ? { ...frame, batch: pooledCopy(batch) } : frame)
     this.#bytes += frameBytes(frame)
     while (this.#bytes > bytesMax || this.#frames.length > framesMax)
       this.#bytes -= frameBytes(this.#frames.shift() as Frame)
