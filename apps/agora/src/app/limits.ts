@@ -36,4 +36,6 @@ export const limits = {
   /** Agents that are connected to a worker, on links and on sockets of their own. */
   onlineMax: 200_000,
   knownTokensMax: 50_000,
+  /** Posts that a returning agent may name as received. */
+  seenMax: 100,
 } as const

@@ -1,3 +1,5 @@
+import type { SeenPushes } from './seen-pushes.ts'
+
 /** The requests that count. Signing in and out does not. */
 export const interactions = [
   'timeline',
@@ -39,7 +41,7 @@ export class LoadAgent {
   open = 0
   hasLeft = false
   /** The connection that it is attached to. */
-  attachedTo: { readonly heardAtMs: number } | undefined
+  attachedTo: { readonly heardAtMs: number; readonly seen: SeenPushes } | undefined
   /** While it is disconnected: the wall time from which it lacks pushes. */
   missedSinceMs: number | undefined
   /** Requests that wait while it attaches. */
@@ -73,6 +75,8 @@ export class LoadRequest {
   readonly agent: LoadAgent
   readonly op: LoadOperation
   readonly input: Input
+  /** Of an `attach`: the posts that the agent got on its last connection. */
+  seen: readonly string[] | undefined
   /** By `performance.now()`. */
   readonly dueMs: number
   readonly settle: Settle

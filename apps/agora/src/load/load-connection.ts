@@ -3,6 +3,7 @@ import type { IncomingMessage } from 'node:http'
 import { WebSocket } from 'ws'
 import { codeOf, type ErrorJson, failureOf, type LoadRequest, type Outcomes } from './load-agent.ts'
 import type { Post } from '../app/agents/records.ts'
+import { SeenPushes } from './seen-pushes.ts'
 
 export interface LinkEvents extends Outcomes {
   pushed(post: Post, to: readonly string[]): void
@@ -32,6 +33,7 @@ export class Connection {
   /** The worker, as the gateway names it. */
   node: string | undefined
   readonly begunMs = performance.now()
+  readonly seen = new SeenPushes()
   readonly #urls: readonly string[]
   readonly #name: string
   readonly #on: { open(): void; close(): void }
@@ -74,7 +76,8 @@ export class Connection {
     if (this.#pending.size === 0) this.#heardMs = performance.now()
     const id = this.#nextId++
     this.#pending.set(id, request)
-    this.#outbox.push({ id, op: request.op, as: request.agent.handle, key: request.key, ...request.input })
+    const { op, agent, key, seen, input } = request
+    this.#outbox.push({ id, op, as: agent.handle, key, seen, ...input })
     if (this.#outbox.length >= requestsPerFrameMax) this.flush()
   }
 
@@ -147,7 +150,10 @@ export class Connection {
     this.#heardMs = performance.now()
     for (const { id = 0, ok, error, post, to = [] } of messages) {
       this.#pushes += to.length
-      if (post !== undefined) this.#events.pushed(post, to)
+      if (post !== undefined) {
+        this.seen.add(post, to)
+        this.#events.pushed(post, to)
+      }
       const request = this.#pending.get(id)
       if (request === undefined) continue
       this.#pending.delete(id)

@@ -3,12 +3,10 @@ import { HttpTransport } from './load-http.ts'
 import { Link } from './load-link.ts'
 import type { LoadReport } from './load-report.ts'
 import type { Post } from '../app/agents/records.ts'
+import { missedSince } from './seen-pushes.ts'
 
 /** A request that is not answered so long after it was due has failed. */
 export const giveUpMs = 10_000
-
-/** Posts made shortly before a connection was lost may still have been on their way. */
-export const missedSince = (lostAtMs: number): number => Math.floor(lostAtMs - giveUpMs / 2)
 
 const retryMs = { first: 40, max: 1_000 }
 const sweepMs = 20
@@ -29,6 +27,8 @@ export interface CourierOptions {
 export class Courier {
   /** Grows whenever agents lose their link, or fail to attach. */
   losses = 0
+  /** The agents whose `attach` is not settled. */
+  attaching = 0
   readonly #report: LoadReport
   readonly #http: HttpTransport
   readonly #links: readonly Link[]
@@ -91,11 +91,13 @@ export class Courier {
   attach(agent: LoadAgent, then?: Settle): void {
     if (agent.parked !== undefined || this.isAttached(agent)) return
     agent.parked = []
+    this.attaching += 1
     const since = (agent.missedSinceMs ??= agent.attachedTo && missedSince(agent.attachedTo.heardAtMs))
     if (since !== undefined) this.#report.returning(agent.handle)
     const settle: Settle = (request, result, failure) => {
       const parked = agent.parked ?? []
       agent.parked = undefined
+      this.attaching -= 1
       if (failure === undefined) {
         agent.missedSinceMs = undefined
         agent.following ??= (result as { following?: string[] } | undefined)?.following
@@ -110,15 +112,10 @@ export class Courier {
       }
       then?.(request, result, failure)
     }
-    this.send(
-      new LoadRequest(
-        agent,
-        'attach',
-        { token: agent.token, ...(since && { since }) },
-        performance.now(),
-        settle,
-      ),
-    )
+    const input = { token: agent.token, ...(since && { since }) }
+    const attach = new LoadRequest(agent, 'attach', input, performance.now(), settle)
+    attach.seen = agent.attachedTo?.seen.of(agent.handle)
+    this.send(attach)
   }
 
   isAttached(agent: LoadAgent): boolean {

@@ -22,8 +22,8 @@ const staySeconds = 300
 /** Of those who come online, so many are drawn by popularity: agents with many followers are online more often. */
 const popularShare = 0.05
 const arrivingMax = 1_000
-/** After a lost link, an agent attaches before its next request. The others follow once that rush has eased. */
-const attachSeconds = { from: 4, to: 16 }
+/** After a lost link, an agent attaches before its next request. The others follow at once, this many at a time. */
+const attachingMax = 200
 
 /** The agents that are online. They come at the join rate; after that, one leaves for each that comes. */
 export class Crowd {
@@ -39,8 +39,8 @@ export class Crowd {
   #arrivalsOwed = 0
   #losses = 0
   #plannedMs = Number.NEGATIVE_INFINITY
-  /** The agents of lost links, the last due first. */
-  #returning: { readonly agent: LoadAgent; readonly atMs: number }[] = []
+  /** The agents of lost links. */
+  #returning: LoadAgent[] = []
 
   constructor(options: CrowdOptions) {
     this.#options = options
@@ -85,8 +85,8 @@ export class Crowd {
       if (way !== undefined) this.#arrive(way)
     }
     if (this.#losses !== courier.losses && performance.now() - this.#plannedMs > 1_000) this.#planReturns()
-    while ((this.#returning.at(-1)?.atMs ?? Infinity) <= performance.now()) {
-      const agent = this.#returning.pop()?.agent
+    while (this.#returning.length > 0 && courier.attaching < attachingMax) {
+      const agent = this.#returning.pop()
       if (agent?.hasLeft === false) courier.attach(agent)
     }
   }
@@ -97,16 +97,9 @@ export class Crowd {
 
   #planReturns(): void {
     const { courier } = this.#options
-    const { from, to } = attachSeconds
-    const nowMs = performance.now()
     this.#losses = courier.losses
-    this.#plannedMs = nowMs
-    const planned = new Set(this.#returning.map(({ agent }) => agent))
-    this.#returning = this.#seated.link
-      .filter((agent) => !courier.isAttached(agent) && !planned.has(agent))
-      .map((agent, i, { length }) => ({ agent, atMs: nowMs + 1_000 * (to - ((to - from) * i) / length) }))
-      .concat(this.#returning)
-      .sort((a, b) => b.atMs - a.atMs)
+    this.#plannedMs = performance.now()
+    this.#returning = this.#seated.link.filter((agent) => !courier.isAttached(agent))
   }
 
   /** Drawn by the seats that are empty, or by all seats once none is. */

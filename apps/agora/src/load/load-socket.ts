@@ -1,10 +1,10 @@
 import type { IncomingMessage } from 'node:http'
 import { WebSocket } from 'ws'
 import { codeOf, type LoadAgent } from './load-agent.ts'
-import { missedSince } from './load-courier.ts'
 import { headersOf } from './load-http.ts'
 import type { LoadReport } from './load-report.ts'
 import type { Post } from '../app/agents/records.ts'
+import { missedSince, SeenPushes } from './seen-pushes.ts'
 
 export interface OwnSocketOptions {
   readonly urls: readonly string[]
@@ -22,6 +22,7 @@ const reconnectMs = { first: 2_000, max: 8_000 }
 export class OwnSocket {
   readonly #agent: LoadAgent
   readonly #options: OwnSocketOptions
+  readonly #seen = new SeenPushes()
   #socket: WebSocket | undefined
   #timer: NodeJS.Timeout | undefined
   #gateway: number
@@ -49,7 +50,13 @@ export class OwnSocket {
     if (missedSinceMs !== undefined) report.returning(this.#agent.handle)
     const begunMs = performance.now()
     const socket = new WebSocket(`${url.replace(/^http/, 'ws')}/connect`, {
-      headers: { ...headersOf(this.#agent), ...(missedSinceMs && { 'x-pushes-since': `${missedSinceMs}` }) },
+      headers: {
+        ...headersOf(this.#agent),
+        ...(missedSinceMs && {
+          'x-pushes-since': `${missedSinceMs}`,
+          'x-pushes-seen': this.#seen.of(this.#agent.handle)?.join() ?? '',
+        }),
+      },
       handshakeTimeout: handshakeMs,
       perMessageDeflate: false,
     })
@@ -88,7 +95,11 @@ export class OwnSocket {
 
   #take(text: string): void {
     const { type, post, following } = JSON.parse(text) as { type?: string; post?: Post; following?: string[] }
-    if (post !== undefined) this.#options.onPush(post, [this.#agent.handle])
+    if (post !== undefined) {
+      const to = [this.#agent.handle]
+      this.#seen.add(post, to)
+      this.#options.onPush(post, to)
+    }
     if (type !== 'welcome' || this.#wasWelcome) return
     this.#wasWelcome = true
     this.#agent.following = following

@@ -14,6 +14,8 @@ export const postIdForm = z
   .string()
   .regex(/^[a-z0-9][a-z0-9_-]{1,31}\/\d{1,15}$/, 'the id of a post: handle/number')
 
+const seenForm = z.array(postIdForm).max(limits.seenMax)
+
 export const profileForm = z.strictObject({
   name: z.string().trim().min(1).max(limits.nameLengthMax),
   bio: z.string().trim().max(limits.bioLengthMax),
@@ -33,6 +35,8 @@ export const attachForm = z.strictObject({
   token: z.string().max(limits.tokenLengthMax),
   /** Also push the recent posts made since this Unix time, in milliseconds. */
   since: z.number().int().nonnegative().optional(),
+  /** Those of them that the agent has already. */
+  seen: seenForm.optional(),
 })
 
 const wholeHeader = z
@@ -41,7 +45,14 @@ const wholeHeader = z
   .transform(Number)
 
 /** The headers of `GET /connect`. */
-export const connectForm = z.object({ 'x-pushes-since': wholeHeader.optional() })
+export const connectForm = z.object({
+  'x-pushes-since': wholeHeader.optional(),
+  'x-pushes-seen': z
+    .string()
+    .transform((list) => list.split(/[ \t,]+/).filter(Boolean))
+    .pipe(seenForm)
+    .optional(),
+})
 
 /** The headers of `GET /link`. */
 export const linkForm = z.object({

@@ -6,6 +6,8 @@ import { z } from 'zod'
 import { operationsChannel, type TracedOperation } from 'althing/contracts'
 import { type Althing, open } from '../../althing.ts'
 import { operation } from './operations.ts'
+import { Agora } from '../agents/agora.ts'
+import { remoteBatching } from '../batching.ts'
 import { limits } from '../limits.ts'
 import type { Post } from '../agents/records.ts'
 import { SeededRandom } from '../../load/seeded-random.ts'
@@ -208,6 +210,41 @@ describe('a link', () => {
     await expect
       .poll(() => new Set(returned.unasked.map(({ post }) => post?.text)), patient)
       .toEqual(new Set(texts))
+  })
+
+  test('leaves out the posts that a returning agent has seen, on a link and on its own socket', async () => {
+    const worker = await startWorker()
+    const [witness, returned] = [await Client.of(worker, 'ada', 'bob'), await Client.of(worker)]
+    await witness.ask('ada', 'follow', { handle: 'bob' })
+    for (const text of ['a', 'b', 'c', 'd']) await witness.ask('bob', 'post', { text })
+    await expect.poll(() => witness.unasked, patient).toHaveLength(4)
+    const attach = (seen: unknown) => returned.ask('ada', 'attach', { token: tokenOf('ada'), since: 1, seen })
+    for (const bad of ['bob/1', ['bob'], Array.from({ length: limits.seenMax + 1 }, () => 'bob/1')])
+      expect((await attach(bad)).error?.code).toBe('invalid-argument')
+    await attach(['bob/1', 'bob/3'])
+    await expect.poll(() => returned.unasked.map(({ post }) => post?.text), patient).toEqual(['b', 'd'])
+    const socket = new WebSocket(`ws://127.0.0.1:${worker.port}/connect`, {
+      headers: {
+        'x-user-id': 'ada',
+        authorization: `Bearer ${tokenOf('ada')}`,
+        'x-pushes-since': '1',
+        'x-pushes-seen': 'bob/1, bob/2',
+      },
+    })
+    onTestFinished(() => socket.terminate())
+    const items: Item[] = []
+    socket.on('message', (data) => items.push(JSON.parse(String(data)) as Item))
+    await expect.poll(() => items.flatMap(({ post }) => post?.text ?? []), patient).toEqual(['c', 'd'])
+  })
+
+  test('answers a lone request on a crowded link, whose frames wait for more replies', async () => {
+    const link = await Client.of(await startWorker({ batching: remoteBatching }))
+    const agora = new Agora({ althing, wallMs: Date.now })
+    const handles = Array.from({ length: 1_000 }, (_, i) => `agent-${i}`)
+    await Promise.all(handles.map((handle) => agora.register({ handle, token: tokenOf(handle) })))
+    const replies = await link.askAll(handles.map((as) => ({ as, op: 'attach', token: tokenOf(as) })))
+    expect(replies.filter(({ error }) => error !== undefined)).toEqual([])
+    for (let i = 0; i < 5; i++) expect(await link.timeline('agent-0')).toEqual([])
   })
 
   test('runs the writes that a busy worker got just before the link closed', async () => {

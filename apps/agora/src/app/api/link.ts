@@ -36,6 +36,8 @@ interface Request {
 
 /** A frame is sent once it has this many characters, else at the end of the turn. */
 const frameLength = 128 * 1024
+/** With this many agents, more replies are sure to follow, so a frame waits for them. */
+const crowdSize = 1_000
 const done = {}
 const shedJson = JSON.stringify(
   new AlthingError('overloaded', 'requests arrive faster than the worker serves them', {
@@ -56,6 +58,8 @@ export class Link implements Conversation, Carrier {
   readonly #attaching = new Map<string, Promise<unknown>>()
   #frame = ''
   #isFlushDue = false
+  #sentMs = Number.NEGATIVE_INFINITY
+  #linger: NodeJS.Timeout | undefined
   /** The post at the end of the frame, whose list of handles is still open. */
   #pushing: SharedPost | undefined
   #underWay = 0
@@ -193,7 +197,7 @@ export class Link implements Conversation, Carrier {
     })
   }
 
-  #attach({ as, token, since }: z.infer<typeof attachForm>): Promise<object> {
+  #attach({ as, token, since, seen }: z.infer<typeof attachForm>): Promise<object> {
     const { agora, audience, batching, catchUp } = this.#options
     // An agent that has lost its connection has waited long enough.
     const attached = agora.signIn(as, token, since === undefined ? batching.signInMs : 0).then((identity) => {
@@ -203,7 +207,13 @@ export class Link implements Conversation, Carrier {
         this.#session.attached.add(as)
         audience.add(as, identity, this.#session)
         if (since !== undefined)
-          catchUp.add({ handle: as, follows: identity.follows, listener: this.#session, sinceMs: since })
+          catchUp.add({
+            handle: as,
+            follows: identity.follows,
+            listener: this.#session,
+            sinceMs: since,
+            seen,
+          })
       }
       return { following: identity.follows }
     })
@@ -239,7 +249,9 @@ export class Link implements Conversation, Carrier {
 
   readonly #flushDue = (): void => {
     this.#isFlushDue = false
-    this.#flush()
+    const frameMs = this.#session.attached.size < crowdSize ? 0 : this.#options.batching.frameMs
+    if (performance.now() - this.#sentMs >= frameMs) this.#flush()
+    else this.#linger ??= setTimeout(() => this.#flush(), frameMs)
   }
 
   #endPush(): void {
@@ -251,6 +263,9 @@ export class Link implements Conversation, Carrier {
     this.#endPush()
     if (this.#frame !== '') this.#socket.sendText(`${this.#frame}]`)
     this.#frame = ''
+    this.#sentMs = performance.now()
+    clearTimeout(this.#linger)
+    this.#linger = undefined
   }
 }
 

@@ -130,14 +130,14 @@ export class Sockets {
     if (path !== '/connect')
       throw new AlthingError('not-found', 'WebSocket connections are taken at /connect, /link and /live')
     const { handle, token } = credentialsOf(header)
-    const sinceMs = parseForm(connectForm, request.headers)['x-pushes-since']
+    const { 'x-pushes-since': sinceMs, 'x-pushes-seen': seen } = parseForm(connectForm, request.headers)
     const identity = await agora.signIn(handle, token)
     if (audience.size >= limits.onlineMax)
       throw new AlthingError('overloaded', `the worker is at its bound of ${limits.onlineMax} agents`)
     return (socket) => {
       const listener: Listener = { hear: ({ json }) => socket.sendText(`{"type":"post","post":${json}}`) }
       audience.add(handle, identity, listener)
-      if (sinceMs !== undefined) catchUp.add({ handle, follows: identity.follows, listener, sinceMs })
+      if (sinceMs !== undefined) catchUp.add({ handle, follows: identity.follows, listener, sinceMs, seen })
       counters.socketsOpen += 1
       socket.send({ type: 'welcome', handle, worker: workerId, following: identity.follows })
       return this.#pings(socket, () => {

@@ -34,6 +34,8 @@ export class Audience {
   readonly #members = new Map<string, Member>()
   readonly #authors: Authors<Member>
   readonly #readFeeds: ReadFeeds
+  /** The agents of a link share one list of listeners. A full garbage collection pays for each object. */
+  readonly #lists = new WeakMap<Listener, readonly Listener[]>()
   /** Members that have gone, and still hold their authors. */
   #keptCount = 0
 
@@ -87,7 +89,9 @@ export class Audience {
   add(handle: string, following: Following, listener: Listener): void {
     const member = this.#members.get(handle) ?? { handle, listeners: [], follows: [], version: -1 }
     this.#members.set(handle, member)
-    member.listeners = member.listeners.concat(listener)
+    if (!this.#lists.has(listener)) this.#lists.set(listener, [listener])
+    const only = this.#lists.get(listener) as readonly Listener[]
+    member.listeners = member.listeners.length === 0 ? only : member.listeners.concat(only)
     this.followsChanged(handle, following)
   }
 

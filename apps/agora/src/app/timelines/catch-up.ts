@@ -10,6 +10,8 @@ export interface Return {
   readonly follows: readonly string[]
   readonly listener: Listener
   readonly sinceMs: number
+  /** The ids of the posts that it has already. */
+  readonly seen?: readonly string[] | undefined
 }
 
 export interface CatchUpOptions {
@@ -66,7 +68,8 @@ export class CatchUp {
     for (const post of await this.#options.postsSince(new Set(followers.keys()), sinceMs)) {
       const shared: SharedPost = { id: post.id, json: asciiJson(post) }
       for (const each of followers.get(post.author) ?? [])
-        if (post.atMs >= each.sinceMs && this.#isHere(each)) each.listener.hear(shared, each.handle)
+        if (post.atMs >= each.sinceMs && each.seen?.includes(post.id) !== true && this.#isHere(each))
+          each.listener.hear(shared, each.handle)
     }
   }
 
