@@ -64,7 +64,7 @@ test.each(loads.slice(0, effort(3, loads.length)))('goodput stays level through 
 )
 
 test.each(loads)('goodput stays level at ten times capacity on $name', { tags: 'long' }, async (load) => {
-  for (const seed of [2, 3]) await spike(load, 4, 10, seed)
+  for (const seed of load.isLate ? [2, 3, 19] : [2, 3]) await spike(load, 4, 10, seed)
 })
 
 test.each([150, 300])('a host whose other work takes %i ms a turn stops shedding after a spike', (turnMs) =>

@@ -4,9 +4,16 @@ import type { World } from '../../../core/contracts/world.ts'
 const longTurnMs = 80
 /** Starts may be this far ahead of the CPU. */
 const aheadMs = 20
-const minEnds = 4
+const minGaps = 3
 /** A cost that is not confirmed falls to zero in this time, slowly at first. */
 const memoryMs = 3_000
+
+/** The times between the ends of one method within turns. The longest may be a stall or other work, so it is kept apart. */
+interface Gaps {
+  count: number
+  totalMs: number
+  longestMs: number
+}
 
 /**
  * Paces methods that compute after an `await`, where time slices cannot see it. Their cost is the time between their ends in a
@@ -16,9 +23,11 @@ export class Pacer {
   readonly #world: Pick<World, 'clock' | 'timers'>
   readonly #resume: () => void
   readonly #costs = new Map<string, { readonly ms: number; readonly atMs: number }>()
-  readonly #gaps = new Map<string, number[]>()
+  readonly #gaps = new Map<string, Gaps>()
   #firstEndMs: number | undefined
   #lastEndMs = 0
+  #batchStartedMs = 0
+  #wasBusy = false
   #busyUntilMs = 0
   isAhead = false
 
@@ -45,26 +54,32 @@ export class Pacer {
     if (startedMs >= (this.#firstEndMs ?? Infinity)) return
     const nowMs = this.#world.clock.monotonicMs()
     if (this.#firstEndMs === undefined) {
+      // Calls that started together may end over several turns, none of which is long by itself.
+      if (!this.#wasBusy || Math.abs(startedMs - this.#batchStartedMs) >= aheadMs) this.#gaps.clear()
+      if (this.#gaps.size === 0) this.#batchStartedMs = startedMs
       this.#firstEndMs = nowMs
       this.#world.timers.immediate(() => this.#endTurn())
-    } else {
-      if (!this.#gaps.has(method)) this.#gaps.set(method, [])
-      this.#gaps.get(method)?.push(nowMs - this.#lastEndMs)
-    }
+    } else this.#measure(method, nowMs - this.#lastEndMs, nowMs)
     this.#lastEndMs = nowMs
   }
 
+  /** A cost applies at once: the calls that piled up during a long turn arrive before that turn ends. */
+  #measure(method: string, gapMs: number, nowMs: number): void {
+    const gaps = this.#gaps.get(method)
+    if (gaps === undefined) return void this.#gaps.set(method, { count: 0, totalMs: 0, longestMs: gapMs })
+    gaps.count++
+    gaps.totalMs += Math.min(gapMs, gaps.longestMs)
+    gaps.longestMs = Math.max(gapMs, gaps.longestMs)
+    // The extra tenth lets the backlog drain.
+    if (gaps.count >= minGaps && gaps.totalMs >= longTurnMs)
+      this.#costs.set(method, { ms: (1.1 * gaps.totalMs) / gaps.count, atMs: nowMs })
+  }
+
   #endTurn(): void {
-    for (const [method, gaps] of this.#gaps) {
-      if (gaps.length < minEnds) continue
-      // The longest gap may be a stall, or other work.
-      const totalMs = gaps.reduce((sum, ms) => sum + ms) - gaps.reduce((a, b) => Math.max(a, b))
-      const ms = totalMs / (gaps.length - 1)
-      // The extra tenth lets the backlog drain.
-      if (totalMs >= longTurnMs) this.#costs.set(method, { ms: 1.1 * ms, atMs: this.#lastEndMs })
-      else if (ms < (this.#costs.get(method)?.ms ?? 0) / 2) this.#costs.delete(method)
-    }
-    this.#gaps.clear()
+    for (const [method, { count, totalMs }] of this.#gaps)
+      if (count >= minGaps && totalMs / count < (this.#costs.get(method)?.ms ?? 0) / 2)
+        this.#costs.delete(method)
+    this.#wasBusy = this.#lastEndMs - (this.#firstEndMs ?? Infinity) >= aheadMs
     this.#firstEndMs = undefined
   }
 }
