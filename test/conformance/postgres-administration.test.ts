@@ -151,6 +151,41 @@ describe.skipIf(postgresUnavailable() !== undefined)("an administrator's changes
     await (await connect('tenant')).store.put('a', 1)
   })
 
+  test('grants on each table reach the views, and allow no more than the tables do', async (context) => {
+    await (await connect('listed')).store.put('a', 1)
+    const urlOf = (username: string) =>
+      Object.assign(new URL(server.url), { username, password: 'x', search: 'schema=listed' }).href
+    const eachTable = (sql: string) =>
+      server.query(`do $$ declare t text; begin
+      for t in select 'listed.' || tablename from pg_tables where schemaname = 'listed' loop execute format('${sql}', t); end loop; end $$`)
+    const grant = async (role: string, privileges: string) => {
+      await server.query(`create role ${role} login password 'x'; grant usage on schema listed to ${role}`)
+      await eachTable(`grant ${privileges} on %s to ${role}`)
+    }
+    await grant('auditor', 'select')
+    await server.query('alter role auditor set default_transaction_read_only = on')
+    await using early = await current.open(urlOf('auditor'), { timeout: '2m' })
+    expect((await early.store.get('a'))?.value).toBe(1)
+    await server.query('alter role auditor reset all')
+    await grant('clerk', 'select, insert, update, delete')
+    for (const { open } of [current, (await importOf03(context)) as typeof current]) {
+      await using reader = await open(urlOf('auditor'), { timeout: '2m' })
+      await using writer = await open(urlOf('clerk'), { timeout: '2m' })
+      await writer.locks.with('l', ({ fence }) => writer.store.put('a', 2, { fence }))
+      expect((await reader.store.get('a'))?.value).toBe(2)
+      await expect(reader.store.put('a', 3)).rejects.toMatchObject({ code: 'permission-denied' })
+    }
+    await server.query('revoke all on listed.flushed from clerk')
+    await expect(current.open(urlOf('clerk'))).rejects.toThrow('lacks privileges on flushed in')
+    await eachTable('revoke all on %s from clerk')
+    for (const view of ['meta', 'leases'])
+      await expect(query(urlOf('clerk'), `table listed.${view}`)).rejects.toThrow('permission denied')
+    // Before PostgreSQL 15, a view acts with its owner's privileges.
+    await server.query('alter view listed.meta reset (security_invoker)')
+    await grant('latecomer', 'all')
+    await expect(current.open(urlOf('latecomer'))).rejects.toThrow('lacks privileges on meta in')
+  })
+
   test('views and functions follow the tables to a new owner', async () => {
     await server.query(`create role giver login password 'x'; create role heir login password 'x';
       create schema given authorization giver; alter role giver set quote_all_identifiers = on; alter role heir set array_nulls = off`)
@@ -177,6 +212,9 @@ describe.skipIf(postgresUnavailable() !== undefined)("an administrator's changes
     await use('heir')
     await use('guest')
     expect(await triggers()).toEqual(before)
+    expect(
+      await numberOf(`select cardinality(reloptions) from pg_class where oid = 'given.meta'::regclass`),
+    ).toBe(1)
     await eachTable('alter schema given owner to giver; alter table %s owner to giver')
     await connect('given')
     await use('guest')

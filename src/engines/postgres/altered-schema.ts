@@ -10,7 +10,7 @@ const orphans = ({ name, schema }: Place): string => `
     where relnamespace = k.relnamespace and relname in ('meta', 'leases') and relkind = 'v'
     union all select 'function ' || oid::regprocedure, proowner, oid, proacl from pg_proc
     where pronamespace = k.relnamespace and prosecdef and replace(proconfig[1], '"', '') = 'search_path=${name}, pg_temp'
-      and proname ~ '^(flush_seen|mark_at_commit|watch_spans|log_mark_change|log_commit_events|check_staged_end|catch_up_(job|log)_.*)$'
+      and proname ~ '^(flush_seen|grant_views|mark_at_commit|watch_spans|log_mark_change|log_commit_events|check_staged_end|catch_up_(job|log)_.*)$'
   ) ours(object, owner, id, acl)
   where k.relnamespace = to_regnamespace('${schema}') and k.relname = 'keys' and not has_table_privilege(owner, k.oid, 'select')`
 
@@ -23,7 +23,8 @@ const recreation = (place: Place): string => `do $do$ begin
     with lost as (select ours.*, object ~ '^view' as is_view, ${handOver} as hand_over ${orphans(place)})
     select sql from lost, lateral (
       values (2 - is_view::int, 'drop ' || object), (5, hand_over), (3 + is_view::int,
-        case when is_view then format('create %s as %s', object, pg_get_viewdef(id)) else pg_get_functiondef(id) end)
+        case when is_view then format('create %s %s as %s', object,
+          (select 'with (' || array_to_string(reloptions, ',') || ')' from pg_class where oid = id), pg_get_viewdef(id)) else pg_get_functiondef(id) end)
       union all select 6, format('grant %s on %s to %s', privilege_type, regexp_replace(object, '^view', 'table'),
         case grantee when 0 then 'public' else grantee::regrole::text end) from aclexplode(acl) where grantee <> owner
       union all select step.* from pg_trigger t, lateral (values

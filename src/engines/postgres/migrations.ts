@@ -8,6 +8,7 @@ import { putting } from './sql/putting.ts'
 import { reading } from './sql/reading.ts'
 import { sharedSyncs } from './sql/shared-syncs.ts'
 import { tables } from './sql/tables.ts'
+import { viewGrants } from './sql/view-grants.ts'
 import { writing } from './sql/writing.ts'
 
 export interface Migration {
@@ -54,5 +55,6 @@ export const storeSchema: MigrationSeries = {
     plainTxn(schema, channel) +
     readHistory(schema) +
     sharedSyncs(schema, channel) +
-    pagedReads(schema),
+    pagedReads(schema) +
+    viewGrants(schema),
 }

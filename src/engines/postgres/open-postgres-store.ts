@@ -16,6 +16,7 @@ import { outliveBrokenConnections, noConnection } from './kept-connections.ts'
 import { type PostgresClient, type PostgresPool, type Row, types } from './library.ts'
 import { adoptEarlierSchema, migrate } from './migrate.ts'
 import { type MigrationSeries, storeSchema } from './migrations.ts'
+import { checkGrants } from './missing-grants.ts'
 import { openPool } from './open-pool.ts'
 import {
   type CheckedOptions,
@@ -197,8 +198,8 @@ async function prepareSchema(
   if (await adoptEarlierSchema(client, place, mayMigrate))
     warnOfEarlierRelease(world, 'this schema was created by Althing 0.2 or earlier')
   const features = await schemaFeatures(client, place)
-  if (features.sharesSyncs !== true)
-    world.logger.log('warn', unsharedSyncs.message, { advice: unsharedSyncs.advice })
+  if (features.sharesSyncs === true) await checkGrants(client, place)
+  else world.logger.log('warn', unsharedSyncs.message, { advice: unsharedSyncs.advice })
   return features
 }
 

@@ -12,7 +12,8 @@ const factsQuery = `select pg_backend_pid() as pid,
   current_setting('autovacuum') = 'on' as vacuums,
   coalesce(has_schema_privilege(to_regnamespace($1), 'usage'), has_database_privilege(current_database(), 'create')) and not exists (
     select from pg_class c, unnest('{select,insert,update,delete}'::text[]) privilege
-    where relnamespace = to_regnamespace($1) and (relkind = 'r' or relname in ('meta', 'leases')) and relname !~ 'migrations$|^althing_' and not has_table_privilege(c.oid, privilege)
+    where relnamespace = to_regnamespace($1) and (relkind = 'r' or relname in ('meta', 'leases') and reloptions is null)
+      and relname !~ 'migrations$|^althing_' and not has_table_privilege(c.oid, privilege)
   ) as permitted,
   not exists (select from pg_class where relnamespace = to_regnamespace($1) and relname in ('keys', 'meta')) and current_setting('transaction_read_only') = 'off'
     and coalesce(has_schema_privilege(to_regnamespace($1), 'create'), has_database_privilege(current_database(), 'create')) as creates,
