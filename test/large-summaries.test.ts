@@ -2,6 +2,7 @@
 import { reject } from 'althing/transactions'
 import { expect, test } from 'vitest'
 import { keys as computeKeys } from '../src/blocks/compute/compute-keys.ts'
+import { readBacklog } from '../src/blocks/compute/read-backlog.ts'
 import { CronOffice } from '../src/blocks/cron/cron-office.ts'
 import { simulated, until } from '../src/blocks/streams/job-fixture.test-support.ts'
 import { keys } from '../src/blocks/workflows/saga-record.ts'
@@ -55,7 +56,9 @@ test("a compute pool is described from its scheduler's report, and from no other
       expect(await compute.status({ quick: true, limit: 50 })).toEqual(await compute.status({ limit: 50 }))
       expect(await compute.why('700', { quick: true })).toEqual(await compute.why('700'))
     }
-    await raw.txn({ then: [putJson(computeKeys.backlog, { token: 1, waiting: [['a', 5]], ids: [] })] })
+    await raw.txn({
+      then: [putJson(computeKeys.backlog, { token: 1, revision: 1, totals: [['a', 5]], ids: [] })],
+    })
     await expectSame()
     await compute.work({
       cpu: 2,
@@ -66,6 +69,20 @@ test("a compute pool is described from its scheduler's report, and from no other
     await compute.cancel('500')
     await sleep(world, 2_000)
     await expectSame()
+    // The counts are exact before the scheduler's next report too.
+    for (const change of [
+      () =>
+        Promise.all([compute.submit('wait', 0, { id: 'new', cpu: 1, tenant: 'c' }), compute.cancel('501')]),
+      () => compute.cancel('new').then(() => raw.txn({ then: [putJson('elsewhere', 1)] })),
+    ]) {
+      await change()
+      expect((await compute.status({ quick: true })).tenants).toEqual((await compute.status()).tenants)
+    }
+    await sleep(world, 21_000)
+    const { revision } = await raw.range({ key: 'elsewhere' })
+    await sleep(world, 11_000)
+    await raw.compact(revision)
+    expect(await readBacklog(raw, world, {})).toBeDefined()
     await times(20, (i) => compute.cancel(`${600 + i}`))
     await until(world, async () => (await raw.range({ key: computeKeys.backlog })).count === 0)
   }))

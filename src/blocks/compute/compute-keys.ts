@@ -21,8 +21,8 @@ export const keys = {
   jobs: `${live}jobs/`,
   settings: `${live}settings`,
   scheduler: `${root}scheduler`,
-  /** On the scheduler's lease. */
-  backlog: `${root}scheduler-backlog`,
+  /** On the scheduler's lease. The scheduler sees this write too, which keeps the revision of its next report recent. */
+  backlog: `${live}backlog`,
   inputs: `${root}inputs/`,
   /** The checkpoints of tasks. */
   saved: `${root}saved/`,

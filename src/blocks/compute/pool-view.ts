@@ -8,6 +8,7 @@ import { readKeys, recordIn } from '../../core/block/key-operations.ts'
 import { keySegment, nameOfSegment } from '../../core/block/names.ts'
 import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
 import { keys } from './compute-keys.ts'
+import { readBacklog } from './read-backlog.ts'
 import type { EndRecord, JobRecord, TaskFailure, TaskSpec, WorkerRecord } from './records.ts'
 import { noResources, plus, type ResourceName, type Resources } from './resources.ts'
 import type { Backlog } from './scheduling/backlog.ts'
@@ -81,7 +82,7 @@ export interface ComputeStatus {
 /** Options for `compute.status` and `compute.why`. */
 export interface ViewOptions extends CallOptions {
   /**
-   * Above 1,000 tasks, uses the scheduler's counts, which are about a second old, and considers only the first
+   * Above 1,000 tasks, uses the scheduler's counts, and considers only the first
    * waiting tasks. Default false, which reads all tasks.
    */
   readonly quick?: boolean
@@ -109,10 +110,10 @@ export class PoolView {
     name?: string,
   ): Promise<PoolView> {
     const view = new PoolView(world.clock.wallMs(), async (key) => (await readKeys(store, [key], options))[0])
-    view.#backlog = quick === true ? await readBacklog(store, options) : undefined
+    view.#backlog = quick === true ? await readBacklog(store, world, options) : undefined
     const kvs = await (view.#backlog === undefined
       ? readSpan(store, prefixRange(keys.live), options)
-      : readWithTasks(store, [...view.#backlog.ids, ...(name === undefined ? [] : idsOf(name))], options))
+      : readWithTasks(store, view.#backlog, name === undefined ? [] : idsOf(name), options))
     for (const [i, kv] of byCreation(kvs).entries()) {
       view.#pool.apply(kv.key, kv)
       if ((i + 1) % pageSize === 0) await pause(world, 0, undefined, true)
@@ -208,11 +209,11 @@ export class PoolView {
   #tenants(): ComputeStatus['tenants'] {
     const { tasks, runs } = this.#pool
     const known = grouped([...tasks.values()], ({ tenant }) => tenant)
-    const reported = new Map(this.#backlog?.waiting)
+    const reported = new Map(this.#backlog?.totals)
     return [...new Set([...known.keys(), ...reported.keys()])].map((name) => {
       const its = known.get(name) ?? []
       const running = its.filter(({ id }) => runs.has(id)).length
-      const waiting = reported.get(name) ?? its.length - running
+      const waiting = (reported.get(name) ?? its.length) - running
       return { name, share: this.#plan.shares.of(name), running, waiting }
     })
   }
@@ -234,31 +235,37 @@ function idsOf(name: string): [string, string] {
   return [id, id.replace(/%3A(\w+)$/, ':$1')]
 }
 
-async function readSpan(store: Store, span: KeySpan, options: CallOptions): Promise<readonly KeyValue[]> {
+async function readSpan(
+  store: Store,
+  span: KeySpan & { readonly revision?: number },
+  options: CallOptions,
+): Promise<readonly KeyValue[]> {
   return (await readWholeRange(store, { ...span, limit: pageSize }, options)).kvs
 }
 
-async function readBacklog(store: Store, options: CallOptions): Promise<Backlog | undefined> {
-  const [scheduler, kv] = await readKeys(store, [keys.scheduler, keys.backlog], options)
-  const backlog = kv && recordIn<Backlog>(kv)
-  return backlog?.token === scheduler?.createRevision ? backlog : undefined
-}
-
-/** The pool with only these tasks and the running ones. */
+/** The pool with only the reported, named and running tasks. */
 async function readWithTasks(
   store: Store,
-  ids: readonly string[],
+  { ids, revision }: Backlog,
+  named: readonly string[],
   options: CallOptions,
 ): Promise<KeyValue[]> {
   const [live, tasks] = [prefixRange(keys.live), prefixRange(keys.tasks)]
   const spans = [
-    { ...live, end: tasks.key },
-    { ...live, key: tasks.end },
+    { ...live, end: tasks.key, revision },
+    { ...live, key: tasks.end, revision },
   ]
   const kvs = (await Promise.all(spans.map((span) => readSpan(store, span, options)))).flat()
-  const running = kvs.flatMap(({ key }) => (key.startsWith(keys.runs) ? key.split('/').slice(-1) : []))
-  for (const left = [...new Set([...ids, ...running])]; left.length > 0; ) {
-    const reads = left.splice(0, tasksAtOnce).map((id) => store.range({ key: keys.tasks + id }, options))
+  // Reads at a revision cost more, and only the running tasks must agree with the totals.
+  const running = new Set(
+    kvs.flatMap(({ key }) => (key.startsWith(keys.runs) ? key.split('/').slice(-1) : [])),
+  )
+  for (const left = [...new Set([...ids, ...named, ...running])]; left.length > 0; ) {
+    const reads = left
+      .splice(0, tasksAtOnce)
+      .map((id) =>
+        store.range({ key: keys.tasks + id, revision: running.has(id) ? revision : undefined }, options),
+      )
     for (const reply of await Promise.all(reads)) kvs.push(...reply.kvs)
   }
   return kvs

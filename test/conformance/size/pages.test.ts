@@ -3,6 +3,7 @@ import { gunzipSync } from 'node:zlib'
 import * as current from 'althing'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { CacheOverview } from '../../../src/blocks/cache/cache-overview.ts'
+import { plugin as cacheMetrics } from '../../../src/blocks/cache/server/cache-metrics.ts'
 import { prefixRange } from '../../../src/core/base/bytes.ts'
 import { deleteKey, putJson } from '../../../src/core/block/key-operations.ts'
 import type { RangeRequest, Store } from '../../../src/core/contracts/store.ts'
@@ -57,7 +58,7 @@ describe.skipIf(redisUnavailable() !== undefined)('on Redis', () => {
 
   test('a page costs the same in a large range', () => expectFlatPages(server))
 
-  test('a quick list of caches reuses only a long scan', async () => {
+  test('a quick list of caches reuses only a long scan, and the gauge none', async () => {
     await using althing = await current.open(server.url, { timeout: '1m' })
     const cache = althing.caches.open('n', { ttl: '10m' })
     const overview = new CacheOverview(althing.raw, althing.world)
@@ -71,6 +72,8 @@ describe.skipIf(redisUnavailable() !== undefined)('on Redis', () => {
     await server.command('eval', "for i = 1, 110000 do redis.call('set', i, 1) end", '0')
     expect(await entriesAfter(1, true)).toBe(1_500)
     expect(await entriesAfter(1, true)).toBe(1_500)
+    const scrape = { store: althing.raw, world: althing.world, timeoutMs: 60_000 }
+    expect(await cacheMetrics.read(scrape)).toMatchObject([{ entries: 1_501 }])
     expect(await entriesAfter(1, false)).toBe(1_502)
     await overview.clear('n')
     expect(await entriesAfter(0, true)).toBe(0)

@@ -3,7 +3,7 @@ import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
 import { CacheOverview } from '../cache-overview.ts'
 
 export const plugin = blockMetrics({
-  read: ({ store, world, timeoutMs }) => new CacheOverview(store, world).list({ timeoutMs, quick: true }),
+  read: ({ store, world, timeoutMs }) => new CacheOverview(store, world).list({ timeoutMs }),
   table: {
     'cache_answers{cache,from}': [
       'Cache reads, by where the value was found',

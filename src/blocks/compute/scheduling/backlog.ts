@@ -4,8 +4,9 @@ import type { Pool } from './pool.ts'
 export interface Backlog {
   /** The scheduler's fencing token. The report of a former scheduler does not count. */
   readonly token: number
-  /** The number of waiting tasks, by tenant. */
-  readonly waiting: readonly (readonly [tenant: string, count: number])[]
+  readonly revision: number
+  /** The number of waiting and running tasks at `revision`, by tenant. */
+  readonly totals: readonly (readonly [tenant: string, count: number])[]
   /** The waiting tasks that matter most: instances of services, the first of each line, and the oldest. */
   readonly ids: readonly string[]
 }
@@ -16,17 +17,22 @@ const maxInstances = 1_000
 const maxOfEachKind = 50
 
 /** `undefined` where readers must read all tasks. */
-export function backlogOf({ tasks, lines }: Pool, token: number): Backlog | undefined {
+export function backlogOf(
+  { tasks, lines, runs }: Pool,
+  token: number,
+): Omit<Backlog, 'revision'> | undefined {
   if (tasks.size <= minTasks) return undefined
-  const waiting = new Map<string, number>()
+  const totals = new Map<string, number>()
   const instances: string[] = []
   const all = [...lines.values()].map((line) => line.tasks)
   for (const line of all) {
     const { tenant = '', service } = line[0] ?? {}
-    waiting.set(tenant, (waiting.get(tenant) ?? 0) + line.length)
+    totals.set(tenant, (totals.get(tenant) ?? 0) + line.length)
     if (service !== undefined) for (const { id } of line) instances.push(id)
   }
-  if (instances.length > maxInstances || waiting.size > minTasks) return undefined
+  for (const { tenant } of [...runs.keys()].flatMap((id) => tasks.get(id) ?? []))
+    totals.set(tenant, (totals.get(tenant) ?? 0) + 1)
+  if (instances.length > maxInstances || totals.size > minTasks) return undefined
   const oldest = (perLine: number): string[] =>
     all
       .flatMap((line) => line.slice(0, perLine))
@@ -35,7 +41,7 @@ export function backlogOf({ tasks, lines }: Pool, token: number): Backlog | unde
       .map(({ id }) => id)
   return {
     token,
-    waiting: [...waiting],
+    totals: [...totals],
     ids: [...new Set([...instances, ...oldest(1), ...oldest(maxOfEachKind)])],
   }
 }

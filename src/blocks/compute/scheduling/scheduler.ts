@@ -40,6 +40,8 @@ export interface SchedulerParts {
 const lookMs = 250
 const emptyLookMs = 10_000
 const choresMs = 1_000
+/** Readers replay the history since a report, so an unchanged one is written again this often. */
+const reportMs = 10_000
 /** A round costs more in a larger pool. So it rests a millisecond for this many workers and runs, and more changes share the next round. */
 const sizePerRestMs = 50
 
@@ -224,9 +226,13 @@ class SchedulerTerm {
     const { store, world } = this.#parts
     const { fence } = this.#hold
     const backlog = backlogOf(this.#pool, fence.token)
-    const text = backlog && JSON.stringify(backlog)
+    const text = backlog && JSON.stringify([backlog, Math.floor(world.clock.monotonicMs() / reportMs)])
     if (text === this.#reported) return
-    const then = [backlog ? putJson(keys.backlog, backlog, lease) : deleteKey(keys.backlog)]
+    const then = [
+      backlog
+        ? putJson(keys.backlog, { ...backlog, revision: this.#seenAt }, lease)
+        : deleteKey(keys.backlog),
+    ]
     try {
       await store.txn({ compare: [fenceCompare(fence)], then }, { signal: this.#over })
       this.#reported = text
