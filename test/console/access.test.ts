@@ -2,7 +2,7 @@ import { request } from 'node:http'
 import { type Althing, open } from 'althing'
 import { expressConsole, fetchConsole, honoConsole, serveConsole } from 'althing/console'
 import { Hono } from 'hono'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { openedStoreOf, startConsole } from '../../src/server/console/store-console.ts'
 import type { Route } from '../../src/server/http/route.ts'
 import { type MountedApp, mountedApps } from './mounted-apps.ts'
@@ -206,4 +206,21 @@ test('without a Node.js server, Hono gets compressed scripts, and a fetch handle
   const asked = new Request(`http://localhost/admin/${script}`, { headers: { 'accept-encoding': 'gzip' } })
   const replies = [await app.fetch(asked), await fetchConsole({ ...options, path: '/admin' })(asked)]
   expect(replies.map(({ headers }) => headers.get('content-encoding'))).toEqual(['gzip', null])
+})
+
+test('without a Node.js server, Hono redirects to the slash, unless that would loop', async () => {
+  await using fresh = await open('memory:')
+  const app = new Hono().use(
+    '/admin/*',
+    honoConsole({ althing: fresh, authorize: () => true, alerts: false }),
+  )
+  const visit = async (path = '/admin?a=1') => {
+    const { status, headers } = await app.request(path)
+    return headers.get('location') ?? status
+  }
+  const slash = './admin/?a=1'
+  expect(await Promise.all([visit(), visit(), visit(), visit()])).toEqual([slash, slash, slash, 200])
+  expect([await visit('/admin/'), await visit()]).toEqual([200, slash])
+  vi.stubEnv('NEXT_RUNTIME', 'nodejs')
+  expect(await visit().finally(() => vi.unstubAllEnvs())).toBe(200)
 })

@@ -24,6 +24,9 @@ export interface MountedRequest {
   readonly outgoing: ServerResponse | undefined
 }
 
+/** More requests without the slash, each this soon after the last, look like a redirect loop. */
+const loop = { redirects: 3, gapMs: 3_000 }
+
 /** A console behind an application's own authorization. */
 export class MountedConsole<Native> {
   readonly #options: MountConsoleOptions<Native>
@@ -32,6 +35,8 @@ export class MountedConsole<Native> {
   #console: Promise<StoreConsole> | undefined
   #closing: Promise<void> | undefined
   #sharedAs: string | undefined
+  #isSlashKept = false
+  #bareRequests = { count: 0, lastMs: -Infinity }
 
   /** One console for each store and settings. Each user passes its own options to {@link visitorOf}. */
   static shared<Native>(options: MountConsoleOptions<Native>): MountedConsole<Native> {
@@ -72,9 +77,9 @@ export class MountedConsole<Native> {
     const segments = path.split('/').slice(1)
     const rest = segments.slice(asked.base.split('/').filter(Boolean).length)
     // The page's links are relative. So is this redirect, because a proxy may have removed a prefix.
-    // Without a Node.js server in sight, the framework may be one that redirects back, as Next.js does.
-    if (rest.length === 0 && asked.outgoing !== undefined)
+    if (rest.length === 0 && (asked.outgoing !== undefined || this.#mayRedirect()))
       return new Response(null, { status: 302, headers: { Location: `./${segments.at(-1)}/${query}` } })
+    this.#isSlashKept ||= rest[0] === ''
     const request = await this.#requestOf(`http://console/${rest.join('/')}${query}`, visitor, asked)
     if (rest.length === 0) bareMounts.set(request, segments.at(-1) ?? '.')
     const { fetch } = await this.#started()
@@ -90,6 +95,18 @@ export class MountedConsole<Native> {
   close(): Promise<void> {
     const close = async (): Promise<void> => await (await this.#console?.catch(() => undefined))?.close()
     return (this.#closing ??= close().finally(() => this.#opened.attached.delete(this)))
+  }
+
+  get #mayBeNext(): boolean {
+    return this.#sharedAs !== undefined || process.env['NEXT_RUNTIME'] !== undefined
+  }
+
+  /** False where the framework redirects back to the path without a slash, as Next.js does. */
+  #mayRedirect(): boolean {
+    const { count, lastMs } = this.#bareRequests
+    const nowMs = this.#opened.parts.world.clock.monotonicMs()
+    this.#bareRequests = { count: nowMs - lastMs < loop.gapMs ? count + 1 : 1, lastMs: nowMs }
+    return !this.#mayBeNext && (this.#isSlashKept || this.#bareRequests.count <= loop.redirects)
   }
 
   /** Alerts and traces cannot wait for the first visitor. */
@@ -115,8 +132,7 @@ export class MountedConsole<Native> {
     const { method, signal } = asked.request
     const headers = new Headers([...asked.request.headers])
     // Next.js would compress a compressed reply again.
-    const mayBeNext = this.#sharedAs !== undefined || process.env['NEXT_RUNTIME'] !== undefined
-    if (mayBeNext && asked.outgoing === undefined) headers.delete('accept-encoding')
+    if (this.#mayBeNext && asked.outgoing === undefined) headers.delete('accept-encoding')
     const given = method === 'GET' || method === 'HEAD' ? null : await asked.body()
     const isParsed = given !== null && 'parsed' in given
     const body = isParsed ? JSON.stringify(given.parsed) : given
