@@ -189,7 +189,7 @@ test('a missing database is a problem, and a missing URL only a warning', () =>
       expect(await plugin.findings({ ...access, openHome })).toMatchObject([{ severity }, { severity }])
   }))
 
-test('host() rejects a wrong home that answers slowly, and resolves beside a silent one', () =>
+test('host() rejects a wrong home that answers slowly, and does not wait for a silent one', () =>
   simulate(1, async (world) => {
     const { access } = await openBank(world)
     const hostWith = (delayMs: number) => {
@@ -197,6 +197,8 @@ test('host() rejects a wrong home that answers slowly, and resolves beside a sil
       const service = new ActorService({ ...access, openHome, keeper: new LeaseKeeper(access.store, world) })
       return service.open('accounts', { state: {}, partitions: 4, methods: { get: () => 0 } }).host()
     }
-    await expect(hostWith(12_000)).rejects.toThrow("the URL of the home 'b'")
+    await expect(hostWith(1_500)).rejects.toThrow("the URL of the home 'b'")
+    const startMs = world.clock.monotonicMs()
     await hostWith(3_600_000)
+    expect(world.clock.monotonicMs() - startMs).toBeLessThan(8_000)
   }))

@@ -35,6 +35,8 @@ const defaultTimeoutMs = 15_000
 export class Locator {
   readonly keys: ActorKeys
   homes: HomesRecord | undefined
+  /** The homes that have answered a read, even if they were then refused. */
+  readonly answered = new Set<string>()
   readonly #access: HomeAccess
   readonly #stores = new Map<string, Promise<Store>>()
   #readMs: number
@@ -130,6 +132,7 @@ export class Locator {
     const store = await connectHome(this.#access, name)
     if (name === mainHome) return store
     const [kv] = (await store.range({ key: this.keys.identity })).kvs
+    this.answered.add(name)
     assertIdentity(kv, name, this.homes?.id)
     await this.pairing(name, store).check()
     return store

@@ -49,11 +49,17 @@ interface Term {
   readonly record: HostRecord
 }
 
+interface HomeCheck {
+  /** Rejects if this process has no URL for the home, or a wrong one, but not if the home is down. */
+  readonly result: Promise<unknown>
+  readonly hasAnswered: () => boolean
+}
+
 const rejoinMs = 250
 const startMsMax = 5_000
 const homeCheckMs = 2_000
-/** A home that is silent for this long counts as down, even if its client has a longer timeout. */
-const homeSilenceMs = 15_000
+/** A home that has answered gets this long to show whether it belongs to another copy of the store. */
+const pairingMs = 15_000
 
 /** Hosts actors until it is closed. After the loss of a lease it joins again as a new host. */
 export class Host implements ActorHost, LocalHost {
@@ -178,26 +184,28 @@ export class Host implements ActorHost, LocalHost {
     this.#caller.follow()
     // A host with the wrong settings must not be listed, or others would hand actors to it.
     await until(() => this.#caller.view !== undefined)
-    const checked = this.#checkHomes()
-    const untilChecked = (ms: number) =>
-      checked && Promise.race([checked, untilAborted(settledWithin(world, checked, ms), signal)])
+    const checks = this.#checkHomes()
+    const untilChecked = (some: readonly HomeCheck[], ms: number) => {
+      if (some.length === 0) return undefined
+      const checked = Promise.all(some.map(({ result }) => result))
+      return Promise.race([checked, untilAborted(settledWithin(world, checked, ms), signal)])
+    }
     // A slow home delays only the result, and not the actors of the other homes.
-    await untilChecked(homeCheckMs)
+    await untilChecked(checks, homeCheckMs)
     await this.#join()
     this.#serving = this.#serve()
     await until(() => this.silo?.isListed === true && !this.silo.rebalancer.hasClaims)
-    await untilChecked(homeSilenceMs)?.then(throwIfEnded)
+    const answered = checks.filter(({ hasAnswered }) => hasAnswered())
+    await untilChecked(answered, pairingMs)?.then(throwIfEnded)
   }
 
-  /** Rejects if this process has no URL for a home, or a wrong one. A home that is down does not stop it. */
-  #checkHomes(): Promise<unknown> | undefined {
+  #checkHomes(): HomeCheck[] {
     const homes = this.#caller.view?.homes
-    if (homes === undefined) return undefined
     const locator = new Locator(this.#parts, this.#parts.kind.keys, homes)
-    const opened = [...new Set(homes.of)].map((name) =>
-      locator.open(name).catch((error: unknown) => isRefusal(error) && Promise.reject(error)),
-    )
-    return Promise.all(opened)
+    return [...new Set(homes?.of)].map((name) => ({
+      result: locator.open(name).catch((error: unknown) => isRefusal(error) && Promise.reject(error)),
+      hasAnswered: () => locator.answered.has(name),
+    }))
   }
 
   async #listen(): Promise<void> {
