@@ -28,7 +28,7 @@ export type Verdict = 'retrying' | 'in-doubt' | 'declined' | 'failed' | 'exhaust
 /** Fields on which no transition depends. */
 type Notes = 'isSharedByStep' | 'patches' | 'locks' | 'takenSignals' | 'unresolved'
 type Routing = 'queue' | 'job' | 'worker' | 'timer' | 'timerMs'
-type StepNotes = 'progress' | 'draws' | 'order' | 'result' | 'isAbandoned' | 'isBranch' | 'isUnused'
+type StepNotes = 'progress' | 'draws' | 'drawn' | 'order' | 'result' | 'isAbandoned' | 'isBranch' | 'isUnused'
 type Policy = RetryPolicy & { readonly parkAfter: number }
 export type StepTraits = Pick<StepRecord, 'isBranch' | 'isInternal' | 'isSql' | 'lock' | 'drawn'>
 

@@ -159,6 +159,33 @@ test.each<[string, (saga: Saga) => unknown, boolean]>([
   }),
 )
 
+test.each([false, true])(
+  'a deploy that draws more parks no saga that has only waited (published: %s)',
+  (publishes) =>
+    testSaga(async ({ althing, sleep: skip }) => {
+      let isDeployed = false
+      const body = async (saga: Saga) => {
+        await saga.step('check', () => {})
+        if (isDeployed) saga.uuid()
+        const id = saga.uuid()
+        if (publishes) saga.setState(id)
+        await saga.waitFor('go')
+        const reserved = await saga.step('reserve', () => id)
+        await saga.sleep('rest', '1h')
+        return reserved === id
+      }
+      const order = althing.workflows.saga('order', body)
+      await order.start(null, { id: '1' })
+      await skip('1m')
+      isDeployed = true
+      const replay = replaySaga(body, await order.history('1'))
+      await (publishes ? expect(replay).rejects.toThrow('saga.uuid()') : replay)
+      await order.signal('1', 'go')
+      await skip('2h')
+      expect((await order.history('1')).result).toBe(publishes ? undefined : true)
+    }),
+)
+
 test('compensateLosers undoes a tie and a late finisher before the race settles', () =>
   simulate(async (app) => {
     const log: string[] = []

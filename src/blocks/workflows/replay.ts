@@ -87,12 +87,26 @@ export class Replay {
     }
     for (const call of ['random', 'uuid'] as const) {
       if (!drawn?.[call] || !step.drawn?.[call] || drawn[call] === step.drawn[call]) continue
+      if (this.#hasOnlyWaitedSince(step)) {
+        this.#journal.lifecycle.noteStep(step, { drawn })
+        break
+      }
       this.#misfit ??= `saga.${call}() would give other values, since the code calls it more or less often before "${step.name}"`
       return false
     }
     this.#missing.delete(step)
     if (this.isOver) for (const { begin } of this.#held.splice(0)) begin()
     return true
+  }
+
+  /** If so, no value that the function drew just before this call has left it. */
+  #hasOnlyWaitedSince({ index, atMs }: StepRecord): boolean {
+    const { steps, shared, state } = this.#journal.record
+    const isUnaffected = (step: StepRecord): boolean =>
+      step.kind === 'sleep' ||
+      step.kind === 'wait' ||
+      (step.index < index && (step.endMs ?? Infinity) <= atMs)
+    return state === 'running' && shared === undefined && steps.every(isUnaffected)
   }
 
   hold(name: string, begin: () => void): void {

@@ -118,6 +118,7 @@ export function recordOf(history: SagaHistory): SagaRecord {
     steps,
     isFinal,
     input: dated?.['input'] ?? jsonText({ keepDates: true }, 'input', history.input, Infinity),
+    shared: JSON.stringify(history.published),
     patches: history.patches.map((name) => [name, 0]),
   }
 }
