@@ -46,6 +46,16 @@ describe.skipIf(isAbsent)('a real etcd of three members', () => {
     expect((await slow.range({ key: 'absent' })).count).toBe(0)
   })
 
+  test('delivers a reply that takes longer than the wait for a silent member', async ({ onTestFinished }) => {
+    await store.txn({ then: [{ op: 'put', key: 'large', value: new Uint8Array(600_000) }] })
+    const proxy = await TcpProxy.start(servers.addresses[0] as string)
+    onTestFinished(() => proxy.close())
+    const slow = await openEtcdStore(world, { endpoints: [proxy.address], timeoutMs: 40_000 })
+    onTestFinished(() => slow.close())
+    proxy.bytesPerSecond = 200_000
+    expect((await slow.range({ key: 'large' })).kvs[0]?.value.length).toBe(600_000)
+  })
+
   test('is dialled at its other members when the only connected one refuses calls', async ({
     onTestFinished,
   }) => {

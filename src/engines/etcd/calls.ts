@@ -152,6 +152,7 @@ class Call<T> {
   #over: (() => void) | undefined
   #pending: PendingCall | undefined
   #attempts = 0
+  #silences = 0
   #isOver = false
   #isUnderWay = false
   /** An earlier attempt may have reached the store without its answer reaching us. */
@@ -265,13 +266,16 @@ class Call<T> {
     const { generation } = endpoint
     this.#askedAt = endpoint
     endpoint.unansweredSinceMs ??= sentMs
-    return this.#world.timers.after(silenceMs, () => {
+    // If more than a minority seems silent, the request itself may be slow. A fixed wait would never let it finish.
+    const doublings = Math.max(0, this.#silences - Math.floor(this.#endpoints.all.length / 2))
+    return this.#world.timers.after(silenceMs * 2 ** doublings, () => {
       // Sending it again would only put it at the back of the burst.
       if ((this.#pending?.movedMs ?? -Infinity) > sentMs)
         return void (this.#timer = this.#watchSilence(endpoint, done))
       const isSilent = endpoint.generation === generation && endpoint.lastHeardMs < sentMs
       if (isSilent) this.#endpoints.distrust(endpoint)
       if (this.#request.repetition === 'once') return
+      this.#silences++
       this.#cancel?.()
       done(new AlthingError('timeout', `etcd at ${endpoint.address} does not answer`, { outcome: 'unknown' }))
     })
