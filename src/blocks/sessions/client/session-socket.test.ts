@@ -145,3 +145,17 @@ test('a client holds back what the worker could not take', () => {
 test('what is no address is refused', () => {
   expect(() => new SessionSocket(7 as never)).toThrow(expect.objectContaining({ code: 'invalid-argument' }))
 })
+
+test('a client acknowledges a reply before its next message, so a quick dialogue never fills the worker', () => {
+  const scene = new Scene()
+  const socket = scene.connect()
+  scene.opened(0)
+  scene.socket.frame({ type: 'message', number: 1, data: 'reply' })
+  socket.send('a')
+  socket.send('b')
+  expect(scene.socket.sent.slice(1)).toMatchObject([
+    { type: 'received', number: 1 },
+    { data: 'a' },
+    { data: 'b' },
+  ])
+})

@@ -292,12 +292,15 @@ export class SessionSocket extends EventTarget {
       characters += kept.textOf(number).length
       if (number <= this.#sent) continue
       this.#sent = number
+      // The worker needs room for its reply. A quick dialogue would fill its buffer before the delayed acknowledgement.
+      this.#tell()
       this.#socket?.send(kept.frame(number))
     }
     if (this.#readyState === 2 && kept.characters === 0) this.#end(closeCodes.ended, '')
   }
 
   #tell(): void {
+    this.#telling?.cancel()
     this.#telling = undefined
     if (!this.#isConnected || this.#toldReceived === this.#received) return
     this.#toldReceived = this.#received
