@@ -91,8 +91,9 @@ const nodes = table(simulated, [
     async ({ store, simulation }, n) => {
       await store.get('k')
       simulation.network.isolate('node')
+      // Linearizable reads would wait in the client's window, before they reach the connection.
       await atOnce(n, () =>
-        store.get('k', { timeoutMs: 500 }).catch((error: unknown) => {
+        store.get('k', { timeoutMs: 500, consistency: 'serializable' }).catch((error: unknown) => {
           if (!isAlthingError(error, 'timeout')) throw error
         }),
       )

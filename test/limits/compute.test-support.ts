@@ -108,7 +108,7 @@ const actorCalls = table(hosted, [
   limit(
     'actor calls of a process',
     { max: 100_000, isCostly: true },
-    overloaded('100000 calls'),
+    overloaded('100000 actor calls'),
     (notes, n) => atOnce(n, (i) => notes.call(`${i % 100}`, 'take', '')),
   ),
 ])
@@ -179,7 +179,7 @@ const transactions = table(simulated, [
   limit(
     'signals that a saga has not taken',
     { max: 1_000, isCostly: true },
-    refused('overloaded', '1000 signals'),
+    refused('overloaded', '1000 unread signals'),
     ({ transactions }, n) => inTurn(n, () => transactions.saga('a').signalWithStart('one', 'item', 1)),
   ),
   limit(

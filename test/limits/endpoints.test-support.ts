@@ -12,7 +12,7 @@ import { type HttpTestBed, openHttpTestBed } from '../../src/server/http/http-te
 import { DoorBed, rootPassword } from '../../src/compat/endpoints/door-bed.test-support.ts'
 import { GatewayTestBed } from '../../src/blocks/gateway/gateway-test-bed.test-support.ts'
 import { hasOpenssl, testTls } from '../../src/world/certificates.test-support.ts'
-import { ask, bodyOf, dial, holding, httpGet } from './fixtures.test-support.ts'
+import { ask, besideConnections, bodyOf, dial, holding, httpGet } from './fixtures.test-support.ts'
 import {
   atOnce,
   bytes,
@@ -84,12 +84,10 @@ const http = table(node, [
       await holding(base, n, (socket) => ask(socket, httpGet('/api/v1/files/content/a')))
     },
   ),
-  limit('HTTP: connections', { max: 2_048, isCostly: true }, closed, ({ base }, n) => {
+  limit('HTTP: connections', { max: 10_000, isCostly: true }, closed, ({ base }, n) => {
     // A silent connection would be closed after 10 s. One that owes a body stays for minutes.
     const unfinished = httpGet('/api/v1/kv/a', 'Content-Length: 1').replace('GET', 'PUT')
-    return holding(base, n, (socket, i) =>
-      i < n ? socket.write(unfinished) : ask(socket, httpGet('/health')),
-    )
+    return besideConnections(base, n - 1, unfinished, httpGet('/health'))
   }),
 ])
 
@@ -358,8 +356,8 @@ const s3Endpoint: Fixture<string> = async (use) => {
 }
 
 const s3 = table(s3Endpoint, [
-  limit('S3: connections', { max: 1_024, isCostly: true }, closed, (origin, n) =>
-    connections(origin, n, httpGet('/')).catch((error: Error & Refusal) => {
+  limit('S3: connections', { max: 10_000, isCostly: true }, closed, (origin, n) =>
+    besideConnections(origin, n - 1, '', httpGet('/')).catch((error: Error & Refusal) => {
       // The request is not signed, so 403 is its proper answer.
       if (error.code !== 403) throw error
     }),

@@ -1,3 +1,4 @@
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { Althing, open, type Store } from 'althing'
@@ -111,6 +112,36 @@ export async function holding(
     })
   } finally {
     for (const socket of sockets) socket.destroy()
+  }
+}
+
+const holder = `
+const [url, count, opening] = process.argv.slice(1)
+const { hostname, port } = new URL(url)
+const next = (left) => {
+  if (left === 0) return console.log('ready')
+  require('node:net').connect(port, hostname, () => next(left - 1)).write(opening)
+}
+next(Number(count))`
+
+/** Sends `request` while another process holds `count` connections. Both their ends might not fit one process's descriptors. */
+export async function besideConnections(
+  url: string,
+  count: number,
+  opening: string,
+  request: string,
+): Promise<void> {
+  const child = spawn(process.execPath, ['-e', holder, url, String(count), opening], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  })
+  const exited = once(child, 'exit')
+  try {
+    await Promise.race([once(child.stdout, 'data'), exited])
+    if (child.exitCode !== null) throw new Error(`could not hold ${count} connections`)
+    await holding(url, 1, (socket) => ask(socket, request))
+  } finally {
+    child.kill()
+    await exited
   }
 }
 

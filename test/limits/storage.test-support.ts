@@ -74,10 +74,15 @@ const embedded = table(simulated, [
   limit('keysPerLeaseMax', { max: 1_000_000 }, invalid('keysPerLeaseMax'), ({ world }, n) =>
     openLocalStore({ world, bounds: { keysPerLeaseMax: n } }),
   ),
-  limit('writes that wait', { max: 50_000, isCostly: true }, overloaded('wait'), async ({ world }, n) => {
-    const local = await openLocalStore({ world, directory: 'data' })
-    await atOnce(n, () => local.txn({ then: [put('k')] }))
-  }),
+  limit(
+    'writes that wait',
+    { max: 50_000, isCostly: true },
+    overloaded('50000 commands'),
+    async ({ world }, n) => {
+      const local = await openLocalStore({ world, directory: 'data' })
+      await atOnce(n, () => local.txn({ then: [put('k')] }))
+    },
+  ),
   limit('free MiB that blobs leave', { min: 256 }, refused('no-space', 'delete blobs'), async (app, n) => {
     const local = await openLocalStore({ world: app.world, directory: 'data' })
     const blobs = await local.openBlobs()
