@@ -55,6 +55,7 @@ const raisedLimits: readonly Amendment[] = [
     "x`.repeat(17))).toThrow('the limit is 2097152')",
   ],
   // An actor's call was limited to the keys of one transaction.
+  ['actors/limits.test.ts', "'tells of a call', 126", "'tells of a call', 20_000"],
   ['actors.test.ts', 'notes: idsOf(txnOperationsMax)', 'notes: idsOf(20_001)'],
   [
     'actor-versions.test.ts',

@@ -25,24 +25,6 @@ export const exceptions: readonly Exception[] = [
   },
   {
     releases: ['9de544b'],
-    file: 'compute-timing.test.ts',
-    tests: ['result cannot be written as JSON'],
-    accepts: 'A small bigint in a result.',
-  },
-  {
-    releases: ['9de544b'],
-    file: 'sessions/sessions.test.ts',
-    tests: ['no JSON'],
-    accepts: 'A small bigint in session state.',
-  },
-  {
-    releases: ['9de544b'],
-    file: 'cache/peer-reports.test.ts',
-    tests: ['a load that never ends does not block later callers'],
-    corrects: 'A live load counted as hung after five seconds, so slow loads were repeated many times.',
-  },
-  {
-    releases: ['9de544b'],
     file: 'sagas/saga.test.ts',
     tests: ['it is undone with "may have at most"'],
     accepts: 'Step results of up to 2 MiB.',
@@ -140,24 +122,6 @@ export const exceptions: readonly Exception[] = [
     wording: 'The error for removing a locked job.',
   },
   {
-    releases: ['9de544b'],
-    file: 'files/files.test.ts',
-    tests: ['check finds lost blobs'],
-    wording: 'The descriptions of problems.',
-  },
-  {
-    releases: ['9de544b'],
-    file: 'actor-calls.test.ts',
-    tests: ['a call joins the trace', 'each call of a shared transaction'],
-    internal: 'Starts a trace through a private function.',
-  },
-  {
-    releases: ['9de544b'],
-    file: 'typed-input.test.ts',
-    tests: ['a user without a name'],
-    internal: 'Mocks `node:os`, which does not reach a build.',
-  },
-  {
     releases: ['d5745e6', '9de544b'],
     file: 'migration/migration.test.ts',
     tests: ['writes exactly once'],
@@ -243,12 +207,6 @@ export const exceptions: readonly Exception[] = [
     isSkipped: true,
   },
   {
-    releases: ['9de544b'],
-    file: 'program-logs.test.ts',
-    tests: ['lines are found by the trace'],
-    internal: 'Starts a trace through a private function.',
-  },
-  {
     releases: ['e6541b5'],
     file: 'nest-module.test.ts',
     tests: ['classes of one name share a cache'],
@@ -261,69 +219,10 @@ export const exceptions: readonly Exception[] = [
     accepts: 'Keys that are not valid file paths.',
   },
   {
-    releases: ['d5745e6', '9de544b'],
-    file: 'gateway-server.test.ts',
-    tests: ['tell where a request went', 'an address elsewhere is not asked'],
-    wording: "The command's explanations.",
-  },
-  {
-    releases: ['9de544b'],
-    file: 'gateway-replies.test.ts',
-    tests: ['whose head is over the bound'],
-    wording: 'The message of a 502.',
-  },
-  {
-    releases: ['9de544b'],
-    file: 'gateway-routes.test.ts',
-    tests: ['for which there is no rule'],
-    wording: 'The message of a 404.',
-  },
-  {
-    releases: ['9de544b'],
-    file: 'auth-service.test.ts',
-    tests: ['only for a root who can sign in'],
-    wording: 'An error that only Althing has.',
-  },
-  {
-    releases: ['9de544b'],
-    file: 'otlp-routes.test.ts',
-    tests: ['of no known form'],
-    wording: 'The message of a 400.',
-  },
-  {
-    releases: ['9de544b'],
-    file: 'typed-input.test.ts',
-    tests: ['where there is no such folder'],
-    wording: 'The error for a path with ~.',
-  },
-  {
-    releases: ['d5745e6', '9de544b'],
-    file: '.test.ts',
-    tests: ['a check that hangs has failed'],
-    wording: 'The note of a health check that timed out.',
-  },
-  {
     releases: ['9de544b'],
     file: '.test.ts',
-    tests: [
-      'a host that cannot join again',
-      'that cannot deliver warns once',
-      'that cannot be used are reported, and the ones before stay',
-      'stays where others find it',
-    ],
+    tests: ['a host that cannot join again'],
     wording: 'A log line.',
-  },
-  {
-    releases: ['9de544b'],
-    file: 'cluster.test.ts',
-    tests: ['a trace tells for how long'],
-    internal: 'Starts a trace through a private function.',
-  },
-  {
-    releases: ['d5745e6', '9de544b'],
-    file: 'world/simulation.test.ts',
-    tests: ['no time passes while a module is loaded'],
-    internal: 'Loads a module through a private function.',
   },
   {
     releases: ['9de544b'],
@@ -336,12 +235,6 @@ export const exceptions: readonly Exception[] = [
     file: 'done-jobs.test.ts',
     tests: ['count towards the most results', 'a new dispatcher forgets'],
     internal: 'The store keys of a queue.',
-  },
-  {
-    releases: ['d5745e6', '9de544b'],
-    file: 'processes/access.test.ts',
-    tests: ['keeps out who does not know it'],
-    wording: 'A log line.',
   },
   ...['recipes/postgres.test.ts', 'recipes/redis.test.ts'].flatMap((file) => [
     {
@@ -358,42 +251,6 @@ export const exceptions: readonly Exception[] = [
     },
     { releases: ['9de544b'], file, tests: ['refuses bad input by its name'], accepts: 'A Date as a value.' },
   ]),
-  {
-    releases: ['d5745e6', '9de544b'],
-    file: 'history/history.test.ts',
-    tests: [
-      'that is not JSON',
-      'that is an array',
-      'has an empty op',
-      'returns without a call',
-      'returns another op',
-    ],
-    wording: 'The errors for a malformed history.',
-  },
-  {
-    releases: ['9de544b'],
-    file: 'end-writes.test.ts',
-    tests: ['fails its job alone, and is logged'],
-    wording: 'The log line for rejected writes.',
-  },
-  {
-    releases: ['9de544b'],
-    file: 'typed-input.test.ts',
-    tests: ['shows nothing of a secret'],
-    wording: 'The description of a JSON syntax error.',
-  },
-  {
-    releases: ['9de544b'],
-    file: 'simulate/simulate.test.ts',
-    tests: ['says so if it does not replay'],
-    wording: 'The hint in the report.',
-  },
-  {
-    releases: ['9de544b'],
-    file: 'explain-quorum.test.ts',
-    tests: ['the default sees every write'],
-    wording: 'The explanation of a quorum.',
-  },
   {
     releases: ['d5745e6'],
     file: 'migration/migration.test.ts',
