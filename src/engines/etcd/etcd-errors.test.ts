@@ -5,6 +5,11 @@ import { parseServerVersion, reportsProgressInOrder, tellsStaleTokens } from './
 
 const at = '127.0.0.1:2379'
 
+test('an error of the stream itself, which has no status, counts as a broken connection', () => {
+  const failure = Object.assign(new Error('stream.push() after EOF'), { code: 'ERR_STREAM_PUSH_AFTER_EOF' })
+  expect(errorOf(failure, at)).toMatchObject({ code: 'unavailable', outcome: 'unknown', cause: failure })
+})
+
 describe('what etcd says', () => {
   test.each([
     [11, 'etcdserver: mvcc: required revision has been compacted', 'compacted', 'none'],

@@ -44,6 +44,8 @@ const refusals: readonly (readonly [text: string, ...Meaning])[] = [
   ['larger than max', 'too-large', 'unknown'],
 ]
 
+const unavailable = 14
+
 /** By gRPC's status code, for what has no text of etcd's. */
 const statuses: Readonly<Record<number, Meaning>> = {
   1: ['unavailable', 'unknown'],
@@ -58,9 +60,12 @@ const statuses: Readonly<Record<number, Meaning>> = {
 }
 
 /** A failed call at the member at `address`. The outcome is that of this one attempt. */
-export function errorOf(failure: GrpcFailure, address: string): AlthingError {
-  const [code, outcome] = meaningOf(failure.details) ?? statuses[failure.code] ?? ['internal', 'unknown']
-  return new AlthingError(code, `etcd at ${address}: ${failure.details}`, {
+export function errorOf(failure: GrpcFailure | Error, address: string): AlthingError {
+  // A stream also emits Node's own errors, such as for a message that crosses its cancellation.
+  const { code: status, details } =
+    'details' in failure ? failure : { code: unavailable, details: failure.message }
+  const [code, outcome] = meaningOf(details) ?? statuses[status] ?? ['internal', 'unknown']
+  return new AlthingError(code, `etcd at ${address}: ${details}`, {
     outcome,
     cause: failure,
     details: { address },
