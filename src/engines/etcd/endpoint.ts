@@ -47,6 +47,8 @@ const redialMs = 1_500
 /** One earlier attempt goes on for this long, in case DNS or the handshake is just slow. */
 const slowDialMsMax = 20_000
 
+const cancelled: GrpcFailure = { code: 1, details: 'Cancelled on client' }
+
 const channelOptions = {
   // A connection that was given up must not come back from a pool that all channels of the process share.
   'grpc.use_local_subchannel_pool': 1,
@@ -136,6 +138,7 @@ export class Endpoint {
     headers: CallHeaders,
     done: (error: AlthingError | undefined, response?: Response) => void,
   ): () => void {
+    let isCancelled = false
     const call = this.#client.makeUnaryRequest(
       method.path,
       method.encode,
@@ -143,13 +146,17 @@ export class Endpoint {
       request,
       this.#metadata(headers),
       (failure, response) => {
-        if (failure === null) {
+        if (isCancelled) done(errorOf(cancelled, this.address))
+        else if (failure === null) {
           this.#heard()
           done(undefined, response as Response)
         } else done(this.#errorOf(failure))
       },
     )
-    return () => call.cancel()
+    return () => {
+      isCancelled = true
+      this.#cancelSoon(call)
+    }
   }
 
   stream<Request, Response>(
@@ -184,9 +191,17 @@ export class Endpoint {
       },
       cancel: () => {
         isOver = true
-        call.cancel()
+        this.#cancelSoon(call)
       },
     }
+  }
+
+  /**
+   * Our caller may be running inside Node's callback for another stream that the server has reset. A cancellation flushes the
+   * connection, and Node.js 20 would then fill its memory with empty frames for that stream.
+   */
+  #cancelSoon(call: { cancel(): void }): void {
+    this.#world.timers.immediate(() => call.cancel())
   }
 
   #errorOf(failure: GrpcFailure): AlthingError {
