@@ -7,6 +7,7 @@ import { CronOffice } from '../src/blocks/cron/cron-office.ts'
 import { simulated, until } from '../src/blocks/streams/job-fixture.test-support.ts'
 import { keys } from '../src/blocks/workflows/saga-record.ts'
 import { indexUpkeep, isIndexBuilt } from '../src/blocks/workflows/state-index.ts'
+import { countParked } from '../src/blocks/workflows/unfinished.ts'
 import { putJson } from '../src/core/block/key-operations.ts'
 import { aborted, sleep } from '../src/core/block/test-bed.test-support.ts'
 
@@ -28,6 +29,7 @@ test('workflows are counted from the index, which each sweep repairs by one page
     for (const id of ['failing', 'healthy', 'parked']) await order.start(null, { id })
     await sleep(world, 3_000)
     await worker.close()
+    expect(await countParked(raw, {})).toMatchObject([{ name: 'or/der', parked: 1 }])
     const copy = async (id: string, path: string) =>
       await store.put(keys.open + path, (await store.get(`${keys.open}or%2Fder/${id}`))?.value)
     for (let round = 0; round < 6; round++) await times(900, (i) => copy('healthy', `a/${round}.${i}`))
@@ -37,6 +39,7 @@ test('workflows are counted from the index, which each sweep repairs by one page
     ]
     expect(quick.counts).toEqual(whole.counts)
     expect(quick.transactions.map(({ id }) => id)).toEqual(['parked', 'failing', '0.0'])
+    expect(await countParked(raw, {})).toEqual([{ name: 'or/der', parked: 1 }])
 
     // As a worker of 0.2 writes it, without an index entry.
     await copy('parked', 'z/old')

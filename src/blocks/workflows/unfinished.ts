@@ -26,8 +26,9 @@ const troubleOf = (status: SagaStatus): number =>
 
 const byUrgency = (a: SagaStatus, b: SagaStatus): number => troubleOf(b) - troubleOf(a) || a.atMs - b.atMs
 
+const parkedList = `${keys.index}parked/`
 /** Each has a key `NAME/ID` for its workflows. */
-const lists = [`${keys.index}parked/`, `${keys.index}failing/`, keys.open]
+const lists = [parkedList, `${keys.index}failing/`, keys.open]
 
 /**
  * As `readUnfinished`, from counts and one page. In a large store, it lists the first workflows by name and id rather than the
@@ -59,6 +60,21 @@ export async function summarizeUnfinished(
     options,
   )
   return { counts, transactions: records.flatMap((kv) => (kv ? statusIn(kv) : [])).sort(byUrgency) }
+}
+
+/** As `summarizeUnfinished`, but it does not count the open workflows of a large store. */
+export async function countParked(
+  store: Store,
+  options: CallOptions,
+): Promise<readonly { readonly name: string; readonly parked: number }[]> {
+  const first = { ...prefixRange(keys.open), limit: scannedMax, keysOnly: true, skipCount: true }
+  if (!(await store.range(first, options)).more) return (await readUnfinished(store, 0, options)).counts
+  return await Promise.all(
+    (await storedSegments(store, parkedList, options)).map(async (segment) => {
+      const range = { ...prefixRange(`${parkedList}${segment}/`), countOnly: true }
+      return { name: nameOfSegment(segment), parked: (await store.range(range, options)).count }
+    }),
+  )
 }
 
 async function countsOf(

@@ -47,15 +47,19 @@ export async function processFindings(store: Store, call: ReadOptions = {}): Pro
 export async function workFindings(parts: Omit<Scrape, 'timeoutMs'>): Promise<Finding[]> {
   const all = await loadBlockMetrics()
   const probes = untraced(() => all.map((block) => pairedFindings(block, parts)))
+  const scrape = { ...parts, timeoutMs: 5_000 }
+  const examined = untraced(() =>
+    all.map(async ({ examine }) => (await examine?.(scrape).catch(() => [])) ?? []),
+  )
   const blocks = all.filter(({ findings }) => findings !== undefined)
-  const gauges = await untraced(() => readGauges(blocks, { ...parts, timeoutMs: 5_000 }))
-  const ofWork = blocks.flatMap(({ table, findings }) => {
+  const gauges = await untraced(() => readGauges(blocks, scrape))
+  const ofWork = blocks.map(({ table, findings }) => {
     const source = gauges.get(table)
-    return source === undefined
-      ? []
-      : (findings?.(source, parts.world.clock.wallMs()).slice(0, maxFindings) ?? [])
+    return source === undefined ? [] : (findings?.(source, parts.world.clock.wallMs()) ?? [])
   })
-  return [...(await Promise.all(probes)).flat(), ...ofWork]
+  return [...(await Promise.all(probes)), ...ofWork, ...(await Promise.all(examined))].flatMap((found) =>
+    found.slice(0, maxFindings),
+  )
 }
 
 async function pairedFindings(

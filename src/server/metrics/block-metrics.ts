@@ -35,6 +35,8 @@ export interface BlockMetrics<Source = unknown> {
   readonly table: MetricTable<NoInfer<Source>>
   /** The work that needs an operator, for `doctor` and the console. */
   readonly findings?: (source: NoInfer<Source>, nowMs: number) => Finding[]
+  /** Replaces `findings` where `read` costs more than they need. */
+  readonly examine?: (scrape: Scrape) => Promise<Finding[]>
   /** A separate server that holds the block's data. `probe` writes nothing, and rejects if the store cannot use it. */
   readonly paired?: {
     readonly option: 'log' | 'blobs'

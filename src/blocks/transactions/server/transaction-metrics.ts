@@ -1,13 +1,13 @@
 import { byField } from '../../../core/metrics/metric-table.ts'
 import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
-import { summarizeUnfinished } from '../../workflows/unfinished.ts'
+import { countParked, summarizeUnfinished } from '../../workflows/unfinished.ts'
 import { stuck } from '../../../server/diagnosis/finding.ts'
 import { counted } from '../../../core/base/counted.ts'
 
 export const plugin = blockMetrics({
   read: async ({ store, timeoutMs }) => (await summarizeUnfinished(store, 0, { timeoutMs })).counts,
-  findings: (counts) =>
-    counts
+  examine: async ({ store, timeoutMs }) =>
+    (await countParked(store, { timeoutMs }))
       .filter(({ parked }) => parked > 0)
       .map(({ name, parked }) =>
         stuck('parked-workflows', name, `'${name}' has ${counted(parked, 'parked workflow')}`, ['tx list']),
