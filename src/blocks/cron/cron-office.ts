@@ -56,11 +56,12 @@ export class CronOffice {
   ): Promise<readonly CronRecord[]> {
     const { limit, ...read } = options
     const count = limit === undefined ? 1_000 : wholeNumber('limit', limit, 1, 1_000)
-    const [schedule, records] = await Promise.all([
-      this.#store.range({ key: scheduleKey(name), keysOnly: true }, read),
-      this.#store.range({ ...historyRange(name), limit: count, skipCount: true, order: 'descending' }, read),
-    ])
+    const schedule = await this.#store.range({ key: scheduleKey(name), keysOnly: true }, read)
     if (schedule.kvs.length === 0) throw notFound(name)
+    const records = await this.#store.range(
+      { ...historyRange(name), limit: count, skipCount: true, order: 'descending' },
+      read,
+    )
     return records.kvs.flatMap((kv) => decodeRecord(kv) ?? [])
   }
 
