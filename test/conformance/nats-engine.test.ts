@@ -67,6 +67,19 @@ describe.skipIf(natsUnavailable() !== undefined)('the engine of NATS', () => {
     expect(config).toMatchObject({ storage: 'file', discard: 'new', num_replicas: 1 })
   })
 
+  test('does not take a stall of its own event loop for a silent server', async () => {
+    const options = fresh()
+    const consumers = async () =>
+      (await manager.consumers.list(`ALTHING_${options.store}`).next()).map(({ name }) => name)
+    await using(options, async (store) => {
+      const before = await consumers()
+      await new Promise(setImmediate)
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3_000)
+      await put(store, 'a', 'after the stall')
+      expect(before).toEqual(expect.arrayContaining(await consumers()))
+    })
+  })
+
   test('keeps stores of different names apart, and finds each again', async () => {
     const [one, other] = [fresh(), fresh()]
     await using(one, (store) => put(store, 'a', 'of the one'))

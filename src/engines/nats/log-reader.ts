@@ -51,6 +51,9 @@ export class LogReader {
   #gaps = 0
   #lastError: AlthingError | undefined
   #isOver = false
+  /** The end of the log when it was first read. */
+  #backlog: number | undefined
+  #mostChunks = 0
 
   constructor(world: World, log: SharedLog, observer: LogReaderObserver) {
     this.#world = world
@@ -62,6 +65,11 @@ export class LogReader {
 
   get sequence(): number {
     return this.machine.position.sequence
+  }
+
+  /** Grows while the first state is loaded. Newer messages and repeated attempts do not count, so it stops. */
+  get loadProgress(): number {
+    return this.#mostChunks + Math.min(this.sequence, this.#backlog ?? 0)
   }
 
   /** What is written reaches this copy now, as far as is known. */
@@ -104,9 +112,10 @@ export class LogReader {
 
   async #catchUp(): Promise<void> {
     try {
-      const { identity, first } = await this.#log.state()
+      const { identity, first, last } = await this.#log.state()
       if (this.#isOver) return
       this.#recognise(identity)
+      this.#backlog ??= last
       if (first > this.sequence + 1) await this.#load(first)
       if (!this.#isOver) this.#follow(first)
     } catch (error) {
@@ -139,11 +148,19 @@ export class LogReader {
 
   async #restore(manifest: SnapshotManifest): Promise<void> {
     const revisionBefore = this.machine.model.revision
-    await restoreMachine(this.#world, this.machine, manifest, this.#log.readSnapshot(manifest))
+    await restoreMachine(this.#world, this.machine, manifest, this.#chunksOf(manifest))
     this.#last = undefined
     this.#gaps = 0
     if (this.machine.model.revision < revisionBefore) this.wentBack(manifest.sequence)
     if (!this.#isOver) this.#observer.replaced()
+  }
+
+  async *#chunksOf(manifest: SnapshotManifest): AsyncIterable<Uint8Array> {
+    let count = 0
+    for await (const chunk of this.#log.readSnapshot(manifest)) {
+      this.#mostChunks = Math.max(this.#mostChunks, ++count)
+      yield chunk
+    }
   }
 
   /** From the last message that was applied, which is to be what it was, where the log has it still. */

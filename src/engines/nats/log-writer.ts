@@ -15,7 +15,7 @@ const messagesInFlightMax = 8
 const itemsPerMessageMax = 512
 /** A message takes no more items past this; one larger item is a message by itself. */
 const messageBytesGoal = 256 * 1024
-const queuedItemsMax = 10_000
+const queuedItemsMax = 20_000
 const queuedBytesMax = 64 * 1024 * 1024
 
 /** `isRepeated`: the message was sent more than once, so the log may have it twice. */

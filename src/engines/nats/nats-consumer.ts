@@ -121,12 +121,17 @@ export class NatsConsumer {
 
   #heard(): void {
     this.#timer?.cancel()
-    this.#timer = this.#options.world.timers.after(silenceMsMax, () => {
+    const { timers } = this.#options.world
+    // If this process was the one that stalled, the heartbeats are still in its socket.
+    const timer = timers.after(silenceMsMax, () => timers.immediate(giveUp))
+    this.#timer = timer
+    const giveUp = (): void => {
+      if (this.#isOver || this.#timer !== timer) return
       this.end(
         new AlthingError('unavailable', 'the NATS stream has sent no messages or heartbeats for too long'),
       )
       this.#options.silent()
-    })
+    }
   }
 
   /** It would be removed by the server after a while without a reader, too. */

@@ -1,3 +1,4 @@
+import { createDeferred } from '../../core/base/deferred.ts'
 import { BurstTracker } from '../../core/admission/burst-tracker.ts'
 import { AlthingError, asAlthingError, type Outcome, withOutcome } from '../../core/contracts/errors.ts'
 import type { Log } from '../../core/contracts/log.ts'
@@ -114,7 +115,7 @@ export class NatsStore extends CommandStore implements Store {
   static async open(world: World, log: SharedLog, options: LogStoreOptions): Promise<NatsStore> {
     const store = new NatsStore(world, log, options)
     try {
-      await store.#call<void>({}, (done) => store.copy.start((error) => done(error, undefined)))
+      await store.#load()
       return store
     } catch (error) {
       await store.close()
@@ -228,6 +229,25 @@ export class NatsStore extends CommandStore implements Store {
       }
     }
     return await this.#call<StoreReply>(options, (done) => this.copy.mutate(mutation, done))
+  }
+
+  /** A large store takes longer to load than a call may wait. So this gives up only after a timeout without progress. */
+  async #load(): Promise<void> {
+    const started = createDeferred<AlthingError | undefined>()
+    const abandon = this.copy.start(started.resolve)
+    for (;;) {
+      const before = this.copy.loadProgress
+      try {
+        return await this.#call<void>(
+          {},
+          (done) => void started.promise.then((error) => done(error, undefined)),
+        )
+      } catch (error) {
+        if (this.copy.loadProgress > before) continue
+        abandon()
+        throw error
+      }
+    }
   }
 
   async #read<T>(options: ReadOptions, read: () => T): Promise<T> {

@@ -12,7 +12,7 @@ const noStamp = { session: 0, sequence: 0, acknowledged: 0 }
 
 /** A session keeps 4,096 replies, and refuses commands beyond them. */
 const maxSent = 4_000
-const maxWaiting = 10_000
+const maxWaiting = 20_000
 
 /** A command on its way. */
 interface Submission {

@@ -152,6 +152,11 @@ export class StoreCopy {
     })
   }
 
+  /** @internal See `LogReader.loadProgress`. */
+  get loadProgress(): number {
+    return this.#reader.loadProgress
+  }
+
   /** Calls `done` once the replica has applied everything that was in the log at the time of this call. */
   barrier(done: (error: AlthingError | undefined) => void): Abandon {
     return this.#writer.write(undefined, (error) => done(error))
