@@ -8,7 +8,6 @@
 // topic may hold a message twice, but the first copies of a stream's messages are in order.
 //
 // PostgreSQL keeps both the store and the topic, so there the usual append is one commit: see `SqlLog`.
-import { EntryGate } from '../../../core/admission/entry-gate.ts'
 import { type ByteString, prefixRange, textFromBytes } from '../../../core/base/bytes.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { objectFromBytes, jsonBytes } from '../../../core/base/json-bytes.ts'
@@ -17,7 +16,7 @@ import { AlthingError, isAlthingError, refusal, withOutcome } from '../../../cor
 import { writeTxn } from '../../../core/contracts/fenced-txn.ts'
 import type { Log, Partition } from '../../../core/contracts/log.ts'
 import type { CallOptions, KeyValue, Store, WriteOptions } from '../../../core/contracts/store.ts'
-import { pollUntil, untilAborted } from '../../../core/contracts/waiting.ts'
+import { pollUntil } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { deleteKey, putJson, readKeys, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
 import { keySegment, nameOfSegment } from '../../../core/block/names.ts'
@@ -30,6 +29,7 @@ import { type JoinedLog, type SqlEvents, type SqlLog, type StagedEvents, sqlLogO
 import type { TopicAccess } from '../topic-access.ts'
 import type { Topic } from '../topic.ts'
 import { type Append, lastVersionOf } from './event-types.ts'
+import { PointReads } from './point-reads.ts'
 import { idsRemembered, isSurelyNew, type RecentIds, withId } from './recent-ids.ts'
 
 export interface StreamParts extends Pick<TopicAccess, 'catalog' | 'isOwnLog'> {
@@ -80,15 +80,14 @@ const blockLinks = 16
 const shortKeyBytes = 512
 /** Time for a writer to publish its own append, before the next one does it. */
 const patience = { everyMs: 10, timeoutMs: 500 }
-/** Well below a partition's limit on concurrent reads, which all clients share. */
-const maxReads = 512
 
 export class Streams {
   readonly #parts: StreamParts
-  readonly #reads = new EntryGate(maxReads)
+  readonly #reads: PointReads
 
   constructor(parts: StreamParts) {
     this.#parts = parts
+    this.#reads = new PointReads(parts.world.clock)
   }
 
   async head(stream: string, call: CallOptions, joined?: Joined): Promise<Head> {
@@ -322,21 +321,7 @@ export class Streams {
   }
 
   async #valueAt(from: Partition, offset: number, call: CallOptions): Promise<Uint8Array | undefined> {
-    const log = await this.#parts.log(call)
-    const read = async (served?: () => void) => {
-      const reply = await log.read(from, { offset, bytesMax: 1, waitMs: 1_000 }, call)
-      served?.()
-      return reply
-    }
-    const { records, next } = await (call.timeoutMs === undefined
-      ? untilAborted(this.#reads.pass(this.#parts.world.clock, call.signal, read), call.signal)
-      : read())
-    if (records.length === 0 && next <= offset)
-      throw refusal(
-        'unavailable',
-        `offset ${offset} of ${from.topic}/${from.partition} cannot be read yet; if this persists, the topic has lost messages`,
-      )
-    return records[0]?.value
+    return await this.#reads.valueAt(await this.#parts.log(call), from, offset, call)
   }
 
   #keysOf(stream: string): readonly [head: ByteString, pending: ByteString] {

@@ -66,10 +66,14 @@ export function readBatch(batch: Uint8Array, place: BatchPlace, from: number, re
   for (let { offset } = place; !reader.isAtEnd; offset++) {
     const parts = reader.byte()
     if (parts & has.gap) offset += reader.uint()
+    if (offset < from) {
+      skipRecord(reader, parts)
+      continue
+    }
     const key = parts & has.key ? reader.bytes() : undefined
     const value = parts & has.value ? reader.bytes() : undefined
     const headers = parts & has.headers ? readHeaders(reader) : undefined
-    if (offset >= from) records.push({ offset, timeMs, key, value, headers })
+    records.push({ offset, timeMs, key, value, headers })
   }
 }
 
@@ -81,12 +85,16 @@ export function surveyBatch(batch: Uint8Array): { readonly count: number; readon
   for (; !reader.isAtEnd; count++) {
     const parts = reader.byte()
     if (parts > allParts || parts & has.gap) throw reader.corrupt('has a record of an unknown kind')
-    if (parts & has.key) reader.skipBytes()
-    else hasAllKeys = false
-    if (parts & has.value) reader.skipBytes()
-    if (parts & has.headers) readHeaders(reader)
+    if (!(parts & has.key)) hasAllKeys = false
+    skipRecord(reader, parts)
   }
   return { count, hasAllKeys }
+}
+
+function skipRecord(reader: BinaryReader, parts: number): void {
+  if (parts & has.key) reader.skipBytes()
+  if (parts & has.value) reader.skipBytes()
+  if (parts & has.headers) readHeaders(reader)
 }
 
 function writeRecord(writer: BinaryWriter, { key, value, headers }: NewRecord, gap: number): void {
