@@ -20,6 +20,7 @@ export interface Unfinished {
 }
 
 const pageSize = 500
+const fewWorkflows = 100
 
 const troubleOf = (status: SagaStatus): number =>
   status.parked !== undefined ? 2 : Number(isFailing(status))
@@ -62,12 +63,12 @@ export async function summarizeUnfinished(
   return { counts, transactions: records.flatMap((kv) => (kv ? statusIn(kv) : [])).sort(byUrgency) }
 }
 
-/** As `summarizeUnfinished`, but it does not count the open workflows of a large store. */
+/** From the records if they are few, and otherwise from the index. It never counts the open workflows. */
 export async function countParked(
   store: Store,
   options: CallOptions,
 ): Promise<readonly { readonly name: string; readonly parked: number }[]> {
-  const first = { ...prefixRange(keys.open), limit: scannedMax, keysOnly: true, skipCount: true }
+  const first = { ...prefixRange(keys.open), limit: fewWorkflows, keysOnly: true, skipCount: true }
   if (!(await store.range(first, options)).more) return (await readUnfinished(store, 0, options)).counts
   return await Promise.all(
     (await storedSegments(store, parkedList, options)).map(async (segment) => {
