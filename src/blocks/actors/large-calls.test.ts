@@ -87,23 +87,26 @@ test.each([
   }),
 )
 
-test('a slow read beside a large call does not see half of it', () =>
-  simulate(async (app) => {
-    const slow = beforeSteps(app.store, () => sleep(app.world, 1_000))
-    const txn: Store['txn'] = async (request, options) => {
-      if (request.then?.[0]?.key.includes('\tmap\t')) await sleep(app.world, 4_500)
-      return await slow.txn(request, options)
-    }
-    const counters = openCounters(
-      { ...app, store: overriding(slow, { txn }) },
-      { ...hooks, readOnly: ['run'] },
-    )
-    await counters.host()
-    const read = counters.call('a', 'run', 'read')
-    await sleep(app.world, 100)
-    await counters.tell('a', 'run', 'import')
-    expect(await read).toEqual([0, [], notes.length])
-  }))
+test.each([1_500, 2_500, 3_500, 4_500, 5_500])(
+  'a read of %i ms beside a large call does not see half of it',
+  (readMs) =>
+    simulate(async (app) => {
+      const slow = beforeSteps(app.store, () => sleep(app.world, 1_000))
+      const txn: Store['txn'] = async (request, options) => {
+        if (request.then?.[0]?.key.includes('\tmap\t')) await sleep(app.world, readMs)
+        return await slow.txn(request, options)
+      }
+      const counters = openCounters(
+        { ...app, store: overriding(slow, { txn }) },
+        { ...hooks, readOnly: ['run'] },
+      )
+      await counters.host()
+      const read = counters.call('a', 'run', 'read')
+      await sleep(app.world, 100)
+      await counters.tell('a', 'run', 'import')
+      expect(await read).toEqual([0, [], notes.length])
+    }),
+)
 
 test('an actor can broadcast as it destroys itself, and leaves no data', () =>
   simulate(async (app) => {
