@@ -20,12 +20,12 @@ async function withBatch(length: number) {
 test('a burst of reads does not fetch their batch once for each', async () => {
   const { texts, textAt, read } = await withBatch(3_000)
   expect(await Promise.all(texts.map((_, i) => textAt(i)))).toEqual(texts)
-  expect(read.mock.calls.length).toBeLessThanOrEqual(1_024)
+  expect(read.mock.calls.length).toBeLessThanOrEqual(128)
 })
 
 test('a read is never served by one that was sent before it', async () => {
   const { textAt, read } = await withBatch(2)
-  const earlier = Array.from({ length: 512 }, () => textAt(0))
+  const earlier = Array.from({ length: 64 }, () => textAt(0))
   expect(await textAt(1)).toBe('event 1')
   await Promise.all(earlier)
   expect(read.mock.calls.at(-1)?.[1].offset).toBe(1)

@@ -5,8 +5,8 @@ import type { CallOptions } from '../../../core/contracts/store.ts'
 import { untilAborted } from '../../../core/contracts/waiting.ts'
 import type { Clock } from '../../../core/contracts/world.ts'
 
-/** Well below a partition's limit on concurrent reads, which all clients share. */
-const maxReads = 512
+/** Each read may fetch a whole batch of 1 MiB. */
+const maxReads = 64
 
 interface Waiter {
   readonly arrival: number

@@ -46,6 +46,7 @@ export class PartitionStream {
   #end = origin
   /** Where reads have ended, by their offsets: the next read of a reader needs no search. */
   readonly #bookmarks = new Map<number, Position>()
+  readonly #probes = new Map<number, Promise<Placed>>()
 
   constructor(nats: NatsAccess, name: string, subject: string) {
     this.#nats = nats
@@ -116,7 +117,7 @@ export class PartitionStream {
     let [low, high] = [Math.max(1, view.first), view.end.sequence]
     // The first is the likeliest answer for retention, and for a reader from the start.
     for (let probe = low; low <= high; probe = Math.floor((low + high) / 2)) {
-      const placed = await this.#place(probe)
+      const placed = await this.#probe(probe)
       if (test(placed)) [found, high] = [placed, probe - 1]
       else low = probe + 1
     }
@@ -144,6 +145,14 @@ export class PartitionStream {
     if (bookmark !== undefined && bookmark.sequence >= view.first - 1) return [bookmark, []]
     const { before, message } = (await this.firstThat(view, holds(offset))) ?? gone()
     return [before, [message]]
+  }
+
+  /** Concurrent searches mostly visit the same messages. */
+  #probe(sequence: number): Promise<Placed> {
+    const probe =
+      this.#probes.get(sequence) ?? this.#place(sequence).finally(() => this.#probes.delete(sequence))
+    this.#probes.set(sequence, probe)
+    return probe
   }
 
   #bookmark(position: Position): void {
