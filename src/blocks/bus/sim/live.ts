@@ -50,8 +50,9 @@ class LiveWorkload extends Workload {
     })
   }
 
-  override died(process: string): void {
-    for (const browser of this.#browsers) if (browser.through === process) browser.through = undefined
+  override died(user: string): void {
+    for (const browser of this.#browsers)
+      if (browser.through?.startsWith(`${user}.`)) browser.through = undefined
   }
 
   override judge(): InvariantViolation | undefined {
@@ -105,7 +106,7 @@ class LiveWorkload extends Workload {
     if (idle.length === 0) return
     const browser = random.pick(idle)
     const { name, after } = browser
-    browser.through = user.process
+    browser.through = user.name
     if (after !== undefined) this.counts.resumed += 1
     const leaving = new AbortController()
     const timer = world.timers.after(random.integer(100, 1_500), () => leaving.abort())
