@@ -78,9 +78,9 @@ export class TopicCatalog {
       log.shared === undefined
         ? (await log.topics(call)).find((topic) => topic.name === name)
         : await log.shared.topic(name, call)
-    let found = await look()
     if (this.#user?.isOwnLog === false && !this.#known.has(name))
-      await assertNothingUnmoved({ ...this.#user, log }, name, found, call)
+      await assertNothingUnmoved({ ...this.#user, log }, name, look, call)
+    let found = await look()
     if (found === undefined && wanted.create !== false) {
       await log.create(newTopic(name, wanted), call).catch(async (error: unknown) => {
         // A conflict means that another program was first, or that there is no room for more partitions.

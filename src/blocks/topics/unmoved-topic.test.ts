@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { simulate } from '../../core/block/test-bed.test-support.ts'
 import { openLocalStore } from '../open-stores.ts'
 import { TopicService } from './topic-service.ts'
+import { assertNothingUnmoved } from './unmoved-topic.ts'
 
 test.for(['missing', 'prepared'])(
   'a %s topic in a separate log is refused only while old messages are needed',
@@ -28,3 +29,16 @@ test.for(['missing', 'prepared'])(
         expect(await early.topic(name).publish(2)).toMatchObject({ offset: 0 })
     }),
 )
+
+test("a log on the store's own server is not refused when another process begins the topic", () =>
+  simulate(async ({ store, world }) => {
+    const log = await store.openLog!()
+    const topic = new TopicService({ store, world }).topic('orders')
+    const findThenWrite = async () => {
+      const [found] = await log.topics()
+      await topic.publish(1)
+      await topic.resetOffsets('g', { to: 'start' })
+      return found
+    }
+    await expect(assertNothingUnmoved({ store, log }, 'orders', findThenWrite, {})).resolves.toBeUndefined()
+  }))

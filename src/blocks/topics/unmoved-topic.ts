@@ -11,18 +11,20 @@ import { readSeals } from '../../core/contracts/seals.ts'
 
 /**
  * Refuses to begin a topic in a separate log while the store needs messages that only its own log has. An application may
- * leave other messages behind. `found` is the topic in the separate log.
+ * leave other messages behind. `find` looks the topic up in the separate log.
  */
 export async function assertNothingUnmoved(
   { store, log }: { readonly store: Store; readonly log: Log },
   topic: string,
-  found: TopicSettings | undefined,
+  find: () => Promise<TopicSettings | undefined>,
   call: CallOptions,
 ): Promise<void> {
   const look = async (): Promise<string | undefined> => {
-    if (store.openLog === undefined || (await wasWritten(log, found, call))) return undefined
+    if (store.openLog === undefined || (await wasWritten(log, await find(), call))) return undefined
     const own = await store.openLog()
-    return await endingWith(neededMessages(store, own, topic, call), () => own.close())
+    const needed = await endingWith(neededMessages(store, own, topic, call), () => own.close())
+    // The option may name the store's own server, where another process has just begun the topic.
+    return needed === undefined || (await wasWritten(log, await find(), call)) ? undefined : needed
   }
   // A process that cannot use the store's own log has never needed to.
   const needed = await look().catch(() => undefined)
