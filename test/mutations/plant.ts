@@ -14,7 +14,16 @@ export function mutated({ name, file, find, replace }: Mutation, source: string)
   return source.replace(find, () => replace)
 }
 
-const copied = ['src', 'test', 'scripts', 'docs', 'package.json', 'vitest.config.ts', 'tsconfig.json']
+const copied = [
+  'src',
+  'test',
+  'scripts',
+  'docs',
+  'dist/console',
+  'package.json',
+  'vitest.config.ts',
+  'tsconfig.json',
+]
 
 /** A copy of the sources, into which mutants are planted one at a time. Reusing it keeps vitest's compiled modules. */
 export class SourceCopy {
