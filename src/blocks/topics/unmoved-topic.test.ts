@@ -42,3 +42,10 @@ test("a log on the store's own server is not refused when another process begins
     }
     await expect(assertNothingUnmoved({ store, log }, 'orders', findThenWrite, {})).resolves.toBeUndefined()
   }))
+
+test('a failed lookup does not skip the check', () =>
+  simulate(async ({ store }) => {
+    const log = await store.openLog!()
+    const find = () => Promise.reject(new Error('down'))
+    await expect(assertNothingUnmoved({ store, log }, 'orders', find, {})).rejects.toThrow('down')
+  }))

@@ -19,16 +19,16 @@ export async function assertNothingUnmoved(
   find: () => Promise<TopicSettings | undefined>,
   call: CallOptions,
 ): Promise<void> {
+  const found = await find()
   const look = async (): Promise<string | undefined> => {
-    if (store.openLog === undefined || (await wasWritten(log, await find(), call))) return undefined
+    if (store.openLog === undefined || (await wasWritten(log, found, call))) return undefined
     const own = await store.openLog()
-    const needed = await endingWith(neededMessages(store, own, topic, call), () => own.close())
-    // The option may name the store's own server, where another process has just begun the topic.
-    return needed === undefined || (await wasWritten(log, await find(), call)) ? undefined : needed
+    return await endingWith(neededMessages(store, own, topic, call), () => own.close())
   }
   // A process that cannot use the store's own log has never needed to.
   const needed = await look().catch(() => undefined)
-  if (needed === undefined) return
+  // The option may name the store's own server, where another process has just begun the topic.
+  if (needed === undefined || (await wasWritten(log, await find(), call))) return
   throw refusal(
     'conflict',
     `the option log hides ${needed} of the topic '${topic}' in the store's own log. Run \`althing migrate\` before you deploy the option, or remove the old topic`,
