@@ -2,8 +2,8 @@
 export interface FakeClock {
   hrtime(): [number, number]
   setTimeout(callback: () => void, delayMs: number): unknown
-  tickAsync: (ms: number) => Promise<number>
-  setSystemTime: (time?: number | Date) => void
+  tickAsync?: (ms: number) => Promise<number>
+  setSystemTime?: (time?: number | Date) => void
   clearTimeout(timer: unknown): void
   readonly _setTimeout?: typeof setTimeout
   readonly _setImmediate?: typeof setImmediate
@@ -25,7 +25,8 @@ export function realImmediate(callback: () => void): void {
 
 /** Gives `settle` one turn of the event loop before each `advanceTimersByTimeAsync` resolves. */
 export function afterEachAdvance(clock: FakeClock, settle: () => void): void {
-  const advance = clock.tickAsync.bind(clock)
+  const advance = clock.tickAsync?.bind(clock)
+  if (advance === undefined) return
   clock.tickAsync = async (ms) => {
     const nowMs = await advance(ms)
     settle()
@@ -35,7 +36,8 @@ export function afterEachAdvance(clock: FakeClock, settle: () => void): void {
 }
 
 export function afterEachWallStep(clock: FakeClock, stepped: () => void): void {
-  const step = clock.setSystemTime.bind(clock)
+  const step = clock.setSystemTime?.bind(clock)
+  if (step === undefined) return
   clock.setSystemTime = (time) => {
     step(time)
     stepped()

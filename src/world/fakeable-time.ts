@@ -12,7 +12,7 @@ import { PendingTimer } from './pending-timer.ts'
 import { NodeTimers } from './timers.ts'
 
 /** Calls pause this briefly to batch or to poll. They must end while the fake clock stands still. */
-const briefMs = 50
+export const briefMs = 50
 /** How soon, in real time, a fake clock is found to be removed or cleared. */
 const watchMs = 20
 /** Upkeep waits for this share of the advance so far. Beyond `maxMs` it sets no alarm, so `runAllTimers` ends. */
@@ -31,7 +31,7 @@ export function withFakeableTime(world: World, keepAlive = false): World {
  * The time of a `memory:` store: real, or a test's fake clock while one is installed. Timers carry over between the
  * two. A fake clock waits one turn of the event loop after each timer, so all work that follows runs within that turn.
  */
-class FakeableTime extends NodeClock implements Clock, Timers {
+export class FakeableTime extends NodeClock implements Clock, Timers {
   readonly advanceListeners = new Set<() => void>()
   readonly #real: NodeTimers
   readonly #waits = new PendingTimer()
@@ -54,7 +54,7 @@ class FakeableTime extends NodeClock implements Clock, Timers {
   }
 
   get isFake(): boolean {
-    const fake = fakeClock()
+    const fake = this.source()
     if (fake !== this.#fake) this.#switchTo(fake)
     return fake !== undefined
   }
@@ -120,6 +120,18 @@ class FakeableTime extends NodeClock implements Clock, Timers {
         this.after(Math.min(delayMs, withinMs), callback, isAwaited, Math.max(0, withinMs - delayMs)),
       immediate: (callback) => this.immediate(callback),
     }
+  }
+
+  protected source(): FakeClock | undefined {
+    return fakeClock()
+  }
+
+  /** How far the clock can move before a timer is late. */
+  protected untilAwaitedMs(): number {
+    const nowMs = this.monotonicMs()
+    let leftMs = Infinity
+    for (const { dueMs, slackMs } of this.#waits) leftMs = Math.min(leftMs, dueMs + slackMs - nowMs)
+    return Math.max(0, leftMs)
   }
 
   #arm(wait: PendingTimer, delayMs: number): void {

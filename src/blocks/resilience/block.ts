@@ -3,15 +3,13 @@ import type { ServerModule } from '../late-parts.ts'
 import { callRequirements, CallService } from './calls/call-service.ts'
 import { resilienceInventory } from './resilience-inventory.ts'
 import { resilienceRequirements, ResilienceService } from './resilience-service.ts'
-import { withSkippedTime } from '../../core/block/skipped-time.ts'
 
 export const resilience = {
   services: {
     /** Policies for calls that can fail. They work on any engine. */
     resilience: {
       needs: () => resilienceRequirements,
-      create: (parts) =>
-        new ResilienceService({ ...parts, world: withSkippedTime(parts.world), secrets: parts.secrets() }),
+      create: (parts) => new ResilienceService({ ...parts, secrets: parts.secrets() }),
     },
     /** Calls to other services over HTTP. */
     calls: {

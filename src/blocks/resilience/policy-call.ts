@@ -11,7 +11,7 @@ import type { CallOutcome } from './circuit-breaker.ts'
 import type { Deciders } from './policy-rules.ts'
 import type { RateLimit } from './rate-limit.ts'
 import { isTimeUp } from './scope-headers.ts'
-import { type SkippingClock, skippedMs } from '../../core/block/skipped-time.ts'
+import type { SkippingClock } from '../../core/block/skipped-time.ts'
 import { wishOf } from '../../core/retries/retry-errors.ts'
 import { currentAttempt, type WorkAttempt } from '../../core/retries/work-attempt.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
@@ -353,7 +353,7 @@ function endOf(
   scope: CallScope | undefined,
 ): number | undefined {
   const ownMs = deadlineMs === Number.POSITIVE_INFINITY ? deadlineMs : world.clock.monotonicMs() + deadlineMs
-  const endMs = scope === undefined ? ownMs : Math.min(ownMs, scope.deadlineMs + skippedMs(world.clock))
+  const endMs = scope === undefined ? ownMs : Math.min(ownMs, scope.deadlineMs)
   return endMs === Number.POSITIVE_INFINITY ? undefined : endMs
 }
 

@@ -5,7 +5,7 @@ import { currentOperation, withinOperation } from '../contracts/tracing.ts'
 import type { World } from '../contracts/world.ts'
 import { currentScope, withinScope } from './call-scope.ts'
 
-type Setting = Pick<World, 'compatibility'>
+type Setting = Pick<World, 'compatibility'> & Partial<Pick<World, 'clock'>>
 
 /** Call it at registration, and use the result in place of `detached`. The caller's deadline and trace are never inherited. */
 export function handlerContext(world: Setting): AsyncContext {
@@ -19,6 +19,13 @@ export function inHandlerContext<Given extends unknown[], Result>(
   handler: (...given: Given) => Result,
 ): (...given: Given) => Result {
   const context = handlerContext(world)
+  const { clock } = world
+  if (clock?.standDuring !== undefined)
+    return (...given) => {
+      const result = handler(...given)
+      clock.standDuring?.(result)
+      return result
+    }
   if (context === detached) return handler
   return (...given) => {
     const [scope, operation] = [currentScope(), currentOperation()]

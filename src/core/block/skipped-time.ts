@@ -1,8 +1,7 @@
-// A workflow test skips time. Rate limits and circuit breakers must see that time pass, while leases must not.
 import type { Clock, World } from '../contracts/world.ts'
 
+/** The clock of a workflow test. */
 export interface SkippingClock extends Clock {
-  readonly skippedMs?: (() => number) | undefined
   readonly skip?: (ms: number) => void
   readonly realTimers?: World['timers']
 }
@@ -11,15 +10,4 @@ export interface SkippingClock extends Clock {
 export function housekeepingTimers(world: World): World['timers'] {
   const clock: SkippingClock = world.clock
   return clock.realTimers ?? world.timers
-}
-
-export function skippedMs(clock: SkippingClock): number {
-  return clock.skippedMs?.() ?? 0
-}
-
-/** A world whose monotonic clock includes the skipped time. */
-export function withSkippedTime(world: World): World {
-  const clock: SkippingClock = world.clock
-  if (clock.skippedMs === undefined) return world
-  return { ...world, clock: { ...clock, monotonicMs: () => clock.monotonicMs() + skippedMs(clock) } }
 }

@@ -45,6 +45,8 @@ export interface Clock {
   readonly advanceListeners?: Set<() => void>
   /** @internal Lets real time pass under fake timers too, until `work` has ended. */
   runDuring?(work: Promise<unknown>): void
+  /** @internal Keeps a workflow test from skipping time until this result of a handler has settled. */
+  standDuring?(work: unknown): void
   /** @internal Makes this wall time arrive even if a test has frozen `Date` and left the timers real. */
   reach?(dueMs: number): void
 }

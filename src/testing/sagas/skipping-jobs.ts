@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { QueueOverview } from '../../blocks/queues/queue-overview.ts'
 import type { SagaJob, SagaJobs, Wake, Write } from '../../blocks/workflows/saga-jobs.ts'
 import { keys, placeOf, type SagaRecord } from '../../blocks/workflows/saga-record.ts'
-import { statusOf } from '../../blocks/workflows/saga-status.ts'
+import { type SagaStatus, statusOf } from '../../blocks/workflows/saga-status.ts'
 import { Uuids } from '../../blocks/ids/uuids.ts'
 import { textFromBytes } from '../../core/base/bytes.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
@@ -14,7 +14,7 @@ import type { TurnLimits } from '../../blocks/workflows/key-turns.ts'
 import { storedAnswers } from '../../blocks/transactions/idempotency.ts'
 import { sagaRecords } from '../../blocks/transactions/transaction-service.ts'
 import { SkippedTurns } from './skipped-turns.ts'
-import type { SkippingClock } from '../../core/block/skipped-time.ts'
+import type { TestClock } from './test-clock.ts'
 import { keeps } from '../../core/contracts/compatibility.ts'
 
 interface Job extends Wake {
@@ -48,8 +48,6 @@ export const inTest = new AsyncLocalStorage<true>()
 
 /** Takes the place of the queues. When the test waits and no saga can move, it sets the clock to the next timer. */
 export class SkippingJobs implements SagaJobs {
-  /** With the skipping clock. */
-  readonly world: World
   /** Sees the commits of the workers. */
   readonly store: Store
   commits = 0
@@ -64,45 +62,17 @@ export class SkippingJobs implements SagaJobs {
   readonly #sleepers = new Set<{ readonly dueMs: number; resolve(): void }>()
   readonly #callers = new Set<Caller>()
   readonly #turns = new SkippedTurns()
-  readonly #movesAll: boolean
-  #skippedMs = 0
-  #nowMs: number
+  readonly #clock: TestClock
+  #hasSkipped = false
   #skips = 0
   #busy = 0
   #changes = 0
   #isClosed = false
 
-  constructor(raw: Store, world: World, crash: Crash | undefined) {
-    const { clock, timers } = world
-    // The clock stands still, so tests see exact times. A real timer, such as the timeout of a step, moves it as far as it has waited.
-    const after: World['timers']['after'] = (delayMs, callback, isAwaited) => {
-      const dueMs = this.#nowMs + delayMs
-      const fire = (): void => {
-        this.#nowMs = Math.max(this.#nowMs, Math.ceil(dueMs))
-        callback()
-      }
-      return timers.after(delayMs, fire, isAwaited)
-    }
+  constructor(raw: Store, real: World, clock: TestClock, crash: Crash | undefined) {
     const own: Partial<Store> = {
       txn: (request, options) => this.#during(this.#commit(request, () => raw.txn(request, options))),
       range: (request, options) => this.#during(raw.range(request, options)),
-    }
-    this.#nowMs = clock.wallMs()
-    this.#movesAll = !keeps(world, 'test-clock')
-    const skipping: SkippingClock = {
-      wallMs: () => this.#nowMs,
-      monotonicMs: () => clock.monotonicMs(),
-      skippedMs: this.#movesAll ? () => this.#skippedMs : undefined,
-      realTimers: timers,
-      skip: (ms) => {
-        this.#skippedMs += ms
-        this.#nowMs += ms
-      },
-    }
-    this.world = {
-      ...world,
-      clock: skipping,
-      timers: { after, immediate: (callback) => timers.immediate(callback) },
     }
     this.store = new Proxy(raw, {
       get(target, name) {
@@ -111,9 +81,14 @@ export class SkippingJobs implements SagaJobs {
       },
     })
     this.#raw = raw
-    this.#real = world
+    this.#real = real
+    this.#clock = clock
     this.#crash = crash
-    this.#ids = new Uuids(world)
+    this.#ids = new Uuids(real)
+  }
+
+  get #nowMs(): number {
+    return this.#clock.world.clock.wallMs()
   }
 
   newId(): string {
@@ -133,7 +108,7 @@ export class SkippingJobs implements SagaJobs {
 
   /** Even where an expired run can still be read, a start may take its id. */
   async #freeId(key: string, { then }: Write): Promise<void> {
-    if (this.#skippedMs === 0 || then.some((each) => each.key === key)) return
+    if (!this.#hasSkipped || then.some((each) => each.key === key)) return
     const [kv] = await readKeys(this.#raw, [key])
     const { endMs = Infinity, keepMs = 0 } = kv ? recordIn<SagaRecord>(kv) : {}
     if (endMs + keepMs < this.#nowMs) await this.#raw.txn({ then: [deleteKey(key)] })
@@ -227,12 +202,11 @@ export class SkippingJobs implements SagaJobs {
   #look(): void {
     const changes = ++this.#changes
     const isLatest = (): boolean => changes === this.#changes && !this.#isClosed
-    const { timers } = this.world
     // Reads wait for one turn of the loop before they reach the store.
-    timers.immediate(() => {
+    this.#clock.afterTurn(() => {
       if (!isLatest()) return
       this.#startDue()
-      timers.immediate(() => void this.#skip(() => isLatest() && this.#busy === 0).catch(() => {}))
+      this.#clock.afterTurn(() => void this.#skip(() => isLatest() && this.#busy === 0).catch(() => {}))
     })
   }
 
@@ -264,13 +238,15 @@ export class SkippingJobs implements SagaJobs {
   /** The user's own jobs may be about to signal a saga. A handler that waits for one needs the time to pass. */
   async #areQueuesBusy(): Promise<boolean> {
     const waits = [...this.#callers].filter(({ isTest }) => !isTest).length
+    // On a shared clock, workers have taken all that they may. The other jobs wait for time to pass.
+    const mayStart = waits === 0 && keeps(this.#real, 'test-clock')
     let jobs = 0
     for (const { active, waiting, workers, isPaused } of await new QueueOverview(
       this.#raw,
-      this.#real,
+      this.#clock.storeWorld,
     ).list())
-      jobs += active + (waits === 0 && workers > 0 && !isPaused ? waiting : 0)
-    return jobs > waits
+      jobs += active + (mayStart && workers > 0 && !isPaused ? waiting : 0)
+    return jobs > waits || (waits === 0 && this.#clock.isBusy)
   }
 
   async #skip(isIdle: () => boolean): Promise<void> {
@@ -291,38 +267,42 @@ export class SkippingJobs implements SagaJobs {
       if (replyKey !== undefined && (await readKeys(this.#raw, [replyKey]))[0] !== undefined) return
     // A caller that has its reply, or whose saga has ended, is about to go on.
     if (!isIdle() || records.slice(0, this.#callers.size).includes(undefined)) return
-    if (sleeper !== undefined && sleeper.dueMs < (next?.dueMs ?? Infinity)) {
+    const [jobMs, timerMs] = [next?.dueMs ?? Infinity, this.#clock.nextMs]
+    const dueMs = Math.min(jobMs, timerMs)
+    if (sleeper !== undefined && sleeper.dueMs <= this.#nowMs && sleeper.dueMs < dueMs) {
       this.#sleepers.delete(sleeper)
-      return await this.#during(this.#advance(sleeper.dueMs).finally(() => sleeper.resolve()))
+      sleeper.resolve()
+      return this.#look()
     }
     if (sleeper === undefined) {
       if (this.#callers.size === 0) return
+      // Other blocks' timers on the way to a workflow's own are no sign of an endless wait.
+      if (next === undefined || jobMs <= timerMs) this.#skips += 1
       const open = records.flatMap((kv, i) => (kv ? [statusOf(paths[i] as string, recordIn(kv))] : []))
-      const parked = open.find((status) => status.parked !== undefined)
-      const [stuck = parked] =
-        parked === undefined && (next === undefined || ++this.#skips > skipsMax) ? open : []
-      if (stuck !== undefined) {
-        const why =
-          stuck.parked === undefined
-            ? `it stays at "${stuck.openSteps.join('", "')}"`
-            : `it is parked: ${stuck.parked}`
-        for (const { reject } of this.#callers)
-          reject(refusal('timeout', `${stuck.name} ${stuck.id} never ends, since ${why}`))
-        return
-      }
+      const error = endlessWait(open, dueMs === Infinity || this.#skips > skipsMax)
+      if (error !== undefined) return this.#callers.forEach(({ reject }) => reject(error))
     }
-    await this.#during(this.#advance(next?.dueMs ?? 0))
+    await this.#during(this.#advance(Math.min(dueMs, sleeper?.dueMs ?? Infinity)))
   }
 
   /** Whatever expires by then is gone before any workflow sees the new time. */
   async #advance(toMs: number): Promise<void> {
     if (toMs <= this.#nowMs) return
-    for (const expiry of this.#movesAll ? [sagaRecords, storedAnswers] : [])
+    for (const expiry of keeps(this.#real, 'test-clock') ? [] : [sagaRecords, storedAnswers])
       await expiry.sweep(this.#raw, toMs, new AbortController().signal)
-    const stepMs = Math.max(0, Math.ceil(toMs) - this.#nowMs)
-    this.#skippedMs += stepMs
-    this.#nowMs += stepMs
+    this.#hasSkipped = true
+    this.#clock.moveTo(toMs)
   }
+}
+
+function endlessWait(open: readonly SagaStatus[], isOutOfTime: boolean): Error | undefined {
+  const stuck = open.find(({ parked }) => parked !== undefined) ?? (isOutOfTime ? open[0] : undefined)
+  if (stuck === undefined) return undefined
+  const why =
+    stuck.parked === undefined
+      ? `it stays at "${stuck.openSteps.join('", "')}"`
+      : `it is parked: ${stuck.parked}`
+  return refusal('timeout', `${stuck.name} ${stuck.id} never ends, since ${why}`)
 }
 
 function earliest<Item extends { readonly dueMs: number }>(items: readonly Item[]): Item | undefined {

@@ -12,16 +12,17 @@ import { withFakeableTime } from '../../world/fakeable-time.ts'
 import { NodeLogger } from '../../world/logger.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 import { type Crash, inTest, SkippingJobs } from './skipping-jobs.ts'
-import { chosenCompatibility } from '../../core/contracts/compatibility.ts'
+import { chosenCompatibility, keeps } from '../../core/contracts/compatibility.ts'
+import { SharedClock, wallClockOnly } from './test-clock.ts'
 import type { DateSetting } from '../../core/contracts/values.ts'
 import type { Compatibility } from '../../core/contracts/world.ts'
 
 /** The context that {@link testWorkflow} passes to a test. */
 export interface WorkflowTest {
-  /** An Althing instance on an empty in-memory store. Only its workflows use the fake clock. */
+  /** An Althing instance on an empty in-memory store. With `compatibility: '0.5'` every block uses the fake clock, and otherwise only workflows. */
   readonly althing: Althing
   /**
-   * Advances the fake clock, and resolves once the workflows have done all work that became due. Awaiting a
+   * Advances the fake clock, and resolves once all work that became due is done. Awaiting a
    * workflow's result also advances it.
    */
   sleep(this: void, duration: Duration): Promise<void>
@@ -68,16 +69,19 @@ async function runOnce(
 ): Promise<number> {
   // The runs with a crash would only repeat the lines of the first.
   const logger = crash === undefined ? new NodeLogger('error') : { log: () => {} }
-  const real = withFakeableTime({ ...createNodeWorld({ dataFolder: '.', logger }), ...setting }, true)
+  const isShared = !keeps(setting, 'test-clock')
+  const real = withFakeableTime({ ...createNodeWorld({ dataFolder: '.', logger }), ...setting }, !isShared)
   const ended = createDeferred<void>()
   real.clock.runDuring?.(ended.promise)
-  const jobs = new SkippingJobs(await openLocalStore({ world: real }), real, crash)
-  const { store, world } = jobs
+  const clock = isShared ? new SharedClock(real) : wallClockOnly(real)
+  const jobs = new SkippingJobs(await openLocalStore({ world: clock.storeWorld }), real, clock, crash)
+  const [{ store }, { world }] = [jobs, clock]
+  void keepingAlive(real, ended.promise)
   const althing = new Althing(store, world, { accept: ['durable'] })
   const transactions = new TransactionService({ store, world, accept: ['durable'] }, jobs)
   Object.defineProperty(althing, 'transactions', { value: transactions })
   const sleep = async (duration: Duration): Promise<void> =>
-    await keepingAlive(real, jobs.sleep(durationArgument('duration', duration)))
+    await jobs.sleep(durationArgument('duration', duration))
   try {
     await inTest.run(true, () => test({ althing, sleep, now: () => world.clock.wallMs() }))
     return jobs.commits
@@ -86,9 +90,10 @@ async function runOnce(
     const place = `${crash.when} commit ${crash.commit} (${jobs.crashedAt})`
     throw new AlthingError('failed', `with a crash ${place}: ${errorText(cause)}`, { cause })
   } finally {
-    await transactions.close()
-    await althing.close()
-    ended.resolve()
+    await transactions
+      .close()
+      .then(() => althing.close())
+      .finally(() => ended.resolve())
   }
 }
 

@@ -14,6 +14,7 @@ import { enforceTimeout } from './cancellation.ts'
 import { Pacer } from './pacer.ts'
 import { failWake } from './wake-and-sleep.ts'
 import { asAttempt } from '../../../core/retries/work-attempt.ts'
+import { wishOf } from '../../../core/retries/retry-errors.ts'
 
 /** A method, a `wake` or a look-up that has returned a promise. */
 export interface Attempt {
@@ -96,6 +97,7 @@ export class Attempts {
     const attempt = this.add(actor, request, turn, isReader)
     this.pacer.started(request.method, attempt.sinceMs)
     this.#await(attempt, turn, rest)
+    parts.world.clock.standDuring?.(attempt.ended)
   }
 
   /** True if the request is a resend of the running call, and will get its outcome. */
@@ -174,8 +176,9 @@ export class Attempts {
     const { request, isThrown, value } = returned
     const write = isReader ? undefined : Turn.end(turn)
     if (isThrown) noteFailure(value, request.operation)
-    // A local caller gets the stack itself, and a tell's route logs for it.
-    if (isThrown && ending !== 'stopped' && request.isAwaitedHere !== true && request.mailKey === undefined)
+    // A local caller gets the stack itself, and a tell's route logs for it. A `reject` is an answer, and no bug.
+    const isUnexpected = isThrown && ending !== 'stopped' && wishOf(value).reason !== 'rejected'
+    if (isUnexpected && request.isAwaitedHere !== true && request.mailKey === undefined)
       this.#silo.warn('a method of an actor threw', value, {
         id: actor.id,
         method: shownMethod(request.method),
