@@ -1,5 +1,5 @@
-import { expect, test } from 'vitest'
-import { open } from '../../src/blocks/althing.ts'
+import { describe, expect, test, vi } from 'vitest'
+import { type Althing, open } from '../../src/blocks/althing.ts'
 
 const throwing = (fields: object) => () => Promise.reject(Object.assign(new Error('refused'), fields))
 const answering = (status: number) => () => new Response(null, { status })
@@ -32,4 +32,36 @@ test.each([
   await using althing = await open('memory:', { compatibility })
   const order = althing.workflows.open('order', (workflow) => workflow.step('charge', answering(201)))
   expect(await order.run(undefined)).toEqual(expected)
+})
+
+const retries = { attempts: 2, backoff: { first: 1, max: 1 } }
+const runners: Record<string, (althing: Althing, run: () => Response) => Promise<unknown>> = {
+  async job({ queues }, run) {
+    queues.open('hooks').process(run)
+    await (await queues.open('hooks').add(1, retries)).result()
+  },
+  step: ({ workflows }, run) =>
+    workflows.open('order', (workflow) => workflow.step('charge', run, retries)).run(null),
+  async 'cron run'({ cron }, run) {
+    await cron.schedule({ name: 'ping', schedule: '0 0 29 2 *', run, ...retries })
+    await cron.runNow('ping')
+    await expect.poll(async () => (await cron.history('ping'))[0]?.outcome).toBe('succeeded')
+  },
+}
+
+describe.each(Object.entries(runners))('a %s', (_, runner) => {
+  test.each([
+    ['0.4', 503, 1],
+    ['0.5', 503, 2],
+    ['0.5', 429, 2],
+    ['0.5', 404, 1],
+  ] as const)(
+    'with compatibility %s and a first status %i makes %i calls',
+    async (compatibility, status, calls) => {
+      await using althing = await open('memory:', { compatibility, logger: { log() {} } })
+      const run = vi.fn(answering(200)).mockImplementationOnce(() => new Response('sorry', { status }))
+      await runner(althing, run)
+      expect(run).toHaveBeenCalledTimes(calls)
+    },
+  )
 })

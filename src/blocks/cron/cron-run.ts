@@ -11,6 +11,7 @@ import { handleTraced } from '../../core/messages/traced-handler.ts'
 import type { CronEnd } from './cron-state.ts'
 import type { CronActive, CronRun, CronRunKind } from './cron-types.ts'
 import { asAttempt } from '../../core/retries/work-attempt.ts'
+import { unlessFailedResponse } from '../../core/retries/failed-response.ts'
 
 /** From the signal to the end of the right. */
 export const stopGraceMs = 10_000
@@ -97,8 +98,8 @@ async function settle(
 ): Promise<CronEnd> {
   try {
     const traced = { id: handle.id, header: {}, destination: `cron/${name}` }
-    const text = resultText(await handleTraced(traced, () => asAttempt(handle, () => run(handle))))
-    return { outcome: 'succeeded', result: text }
+    const result = await handleTraced(traced, () => asAttempt(handle, () => run(handle)))
+    return { outcome: 'succeeded', result: resultText(unlessFailedResponse(world, result)) }
   } catch (error) {
     const wait = waitFor(error)
     if (wait === undefined && !isAbortOf(handle.signal, error))

@@ -42,6 +42,7 @@ import { configuration } from './queue-rates.ts'
 import type { SeenRepeats } from './repeats.ts'
 import { warningIfSlow } from '../../core/block/slow-close.ts'
 import { asAttempt } from '../../core/retries/work-attempt.ts'
+import { unlessFailedResponse } from '../../core/retries/failed-response.ts'
 
 /** Processes a job. Return to complete it, or throw to fail this attempt. */
 export type Handler<Payload> = (job: Delivery<Payload>) => unknown
@@ -437,7 +438,8 @@ export class JobWorker<Payload = unknown> {
       noteFailure(claim, currentOperation())
       return withinScope(scope, () => asAttempt(delivery, () => this.#handler(delivery)))
     })
-    return await (timeoutMs === undefined ? work : this.#inTime(claim, delivery, Promise.resolve(work)))
+    const timed = timeoutMs === undefined ? work : this.#inTime(claim, delivery, Promise.resolve(work))
+    return unlessFailedResponse(this.#link.world, await timed)
   }
 
   async #inTime(claim: Claim, delivery: ActiveDelivery<Payload>, work: Promise<unknown>): Promise<unknown> {

@@ -28,6 +28,7 @@ import { firstFailureHint, patientRetries } from '../../core/retries/retry-polic
 import { traceWorkflow } from './workflow-trace.ts'
 import { originOf } from './step-tags.ts'
 import { asAttempt } from '../../core/retries/work-attempt.ts'
+import { unlessFailedResponse } from '../../core/retries/failed-response.ts'
 
 export interface ActivityOptions extends AttemptLimits {
   /** Gets `data` if the activity is atomic. */
@@ -118,7 +119,7 @@ export class Activity {
         )
       if (isAtomic === true) return await this.#commitAtomically()
       const result = await this.#invoke((context) => run(context, undefined as never))
-      if (work.state === 'open') this.#succeed(result)
+      if (work.state === 'open') this.#succeed(unlessFailedResponse(this.#execution.setting, result))
     } catch (error) {
       // Losing the job is no failure of the step.
       scheduler.throwIfOver()
@@ -153,7 +154,8 @@ export class Activity {
     const noHold = 'retryAfter ignores hold in a workflow step; only that step waits'
     if (wish.hold !== undefined) warnOnce('ALTHING_UNKNOWN_OPTION', 'step hold', noHold)
     const isLate = world.clock.wallMs() >= step.atMs + (waitMs ?? Infinity)
-    const policy = { attempts: isLate ? 1 : attempts, backoff, parkAfter: definition.parkAfter }
+    const { parkAfter, retriesParked } = definition
+    const policy = { attempts: isLate ? 1 : attempts, backoff, parkAfter, retriesParked }
     const failure = { ...execution.failureOf(error), cause: storedError(error), isLimit: isLimitError(error) }
     const verdict = lifecycle.failAttempt(
       step,

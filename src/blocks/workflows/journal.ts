@@ -224,11 +224,11 @@ export class Journal {
     if (effects.length === 0) return
     const { name: saga, id } = placeOf(this.path)
     const unresolved = effects.map(({ name, reason }) => `${name} (${reason})`).join(', ')
-    this.parts.world.logger.log(
-      'warn',
-      'a workflow ended with effects that may need a manual check: the listed steps may have changed external systems without being compensated',
-      { saga, id, unresolved },
-    )
+    const why = effects.every(({ reason }) => reason === 'unread-signal')
+      ? 'it did not read the listed signals'
+      : 'the listed steps may have changed external systems without being compensated'
+    const message = `a workflow ended with effects that may need a manual check: ${why}`
+    this.parts.world.logger.log('warn', message, { saga, id, unresolved })
   }
 
   /** Replaces the record by one without steps. */

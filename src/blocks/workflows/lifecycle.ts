@@ -3,6 +3,7 @@
 //   workflow    suspended <-> running -> completed          step, or its     open -> done
 //                  parked <-> running -> compensating       compensation     open -> open, with a due time
 //         rollback-parked <-> compensating -> aborted                        open -> failed (never a compensation)
+import { backoffMs } from '../../core/base/backoff.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { RetryWish } from '../../core/retries/retry-errors.ts'
 import { decideRetry, type RetryPolicy } from '../../core/retries/retry-policy.ts'
@@ -11,6 +12,7 @@ import {
   type Attempts,
   type Child,
   expectedRange,
+  hasEnded,
   isWorkflow,
   sagaKeeps,
   type SagaRecord,
@@ -48,11 +50,12 @@ type StepNotes =
   | 'isAbandoned'
   | 'isBranch'
   | 'isUnused'
-type Policy = RetryPolicy & { readonly parkAfter: number }
+type Policy = RetryPolicy & { readonly parkAfter: number; readonly retriesParked?: boolean | undefined }
 export type StepTraits = Pick<StepRecord, 'isBranch' | 'isInternal' | 'isSql' | 'lock' | 'drawn' | 'within'>
 
 const resultsBytesMax = 32 * 1024 * 1024
 export const resultsTooLarge = `the step results of one run may total at most ${resultsBytesMax} bytes; use continueAsNew or child workflows`
+const overduePause = { minMs: 300_000, maxMs: 300_000 }
 const maxTries = 5
 const tryErrorChars = 100
 export const noAttempts = (): Attempts => ({ state: 'open', attempts: 0, failures: 0 })
@@ -66,9 +69,24 @@ export function phaseOf({ state, parked, bug }: SagaRecord): Phase {
 /** It is open, or its failure has ended the function past the point of no return. */
 export function parkedStep(record: SagaRecord): StepRecord | undefined {
   const { steps, parked } = record
-  if (parked === undefined) return undefined
+  if (parked === undefined) return overdueStep(record)
   const isUnfinished = (step: StepRecord): boolean => (dueWork(record, step)?.state ?? 'done') !== 'done'
   return steps.findLast((step) => parked.startsWith(`${step.name}: `) && isUnfinished(step))
+}
+
+/** Why an operator should look at the run. Only `record.parked` also stops it. */
+export function parkedReason(record: SagaRecord): string | undefined {
+  const reason = record.parked ?? (record.state === 'running' ? record.bug?.text : undefined)
+  const step = reason === undefined ? overdueStep(record) : undefined
+  return step === undefined ? reason : `${step.name}: ${dueWork(record, step)?.error}`
+}
+
+function overdueStep(record: SagaRecord): StepRecord | undefined {
+  const isOverdue = (work?: Attempts): boolean => work?.isOverdue === true && work.state === 'open'
+  if (hasEnded(record)) return undefined
+  return record.steps.find(
+    (step) => (isOverdue(step) || isOverdue(step.undo)) && isOverdue(dueWork(record, step)),
+  )
 }
 
 /** The step, or its compensation if that is what the workflow needs now. */
@@ -80,7 +98,7 @@ function dueWork({ state, steps }: SagaRecord, step: StepRecord): Attempts | und
 export function resetFailures(step: StepRecord): void {
   for (const work of [step, step.undo])
     if (work?.state === 'open' && work.failures > 0)
-      Object.assign(work, { failures: 0, dueMs: undefined, refusedSinceMs: undefined })
+      Object.assign(work, { failures: 0, dueMs: undefined, refusedSinceMs: undefined, isOverdue: undefined })
 }
 
 /** A parameter `work` is either the step or its `undo`. */
@@ -288,6 +306,8 @@ export class Lifecycle {
       return 'retrying'
     }
     if (mustSucceed) {
+      const mayPass = policy.retriesParked === true && !isRejected && !isLimit
+      if (mayPass && !sagaKeeps(record, 'parked-retries')) return this.#retrySlowly(work, failure.wish)
       if (work !== step || record.state === 'running') this.park(error, step)
       return 'exhausted'
     }
@@ -296,6 +316,13 @@ export class Lifecycle {
     if (!isRejected && !sagaKeeps(record, 'failed-runs')) record.hasExhaustedStep = true
     this.fail(step, { cause })
     return isRejected ? 'declined' : 'failed'
+  }
+
+  #retrySlowly(work: Attempts, { delayMs = 0 }: RetryWish): Verdict {
+    const verdict = work.isOverdue === true ? 'retrying' : 'exhausted'
+    work.isOverdue = true
+    work.dueMs = this.#nowMs + Math.max(delayMs, backoffMs(this.#world.random, overduePause, 0))
+    return verdict
   }
 
   /** Whether this result would fail its step, under the rules of version 0.2. */

@@ -69,7 +69,9 @@ function restarted(parts: SagaParts, record: SagaRecord, count: number): SagaRec
   const keep = (step: StepRecord): StepRecord => ({
     ...step,
     key: stepKeyOf(record, step),
-    ...(step.state === 'open' && step.failures > 0 ? { failures: 0, dueMs: undefined } : {}),
+    ...(step.state === 'open' && step.failures > 0
+      ? { failures: 0, dueMs: undefined, isOverdue: undefined }
+      : {}),
     ...(step.child !== undefined && hasEnded(record) ? { child: { ...step.child, state: 'ended' } } : {}),
   })
   return {

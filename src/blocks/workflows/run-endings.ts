@@ -8,6 +8,7 @@ import { readResult } from './history.ts'
 import type { Write } from './saga-jobs.ts'
 import type { SagaParts } from './saga-parts.ts'
 import { hasEnded, keys, pathOf, placeOf, queueOf, type SagaRecord, sentSignals } from './saga-record.ts'
+import { parkedReason } from './lifecycle.ts'
 
 const receiptMs = 86_400_000
 /** Every release stores these reasons. An error of the user's has a `cause`. */
@@ -50,7 +51,7 @@ export function ownerNotice(world: World, path: string, ended: SagaRecord, resul
 export function parkedNotice(world: World, path: string, record: SagaRecord): Operation[] {
   return noticeWrites(world, workOf(path, record), {
     state: 'parked',
-    error: record.parked ?? record.bug?.text,
+    error: parkedReason(record),
   })
 }
 

@@ -101,6 +101,7 @@ export class SagaDriver {
       defaults: workflowDefaults(options),
       refusals: new RefusalLog(this.parts.world),
       parkAfter: wholeNumber('parkAfter', parkAfter, 1, Number.MAX_SAFE_INTEGER),
+      retriesParked: options.parkAfter === undefined,
     }
     const shares = new KeyShares(this.parts, concurrency)
     const handle = async (job: SagaJob): Promise<void> => {

@@ -92,6 +92,8 @@ export interface Attempts {
   failures: number
   /** How many of the failures were thrown with `counts: false`. */
   uncounted?: number
+  /** It must succeed and has used up its attempts. The run shows as parked, while this is retried slowly. */
+  isOverdue?: true | undefined
   /** When a resilience policy first refused one of its calls. */
   refusedSinceMs?: number
   /** How many values the saga had drawn when it got this outcome. Present only if a step may have drawn some. */

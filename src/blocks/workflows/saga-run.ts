@@ -23,6 +23,8 @@ export interface SagaDefinition {
   body(saga: SagaContext, input: unknown): unknown
   /** Failures of a compensation, or of a step past the point of no return, before an operator is asked. */
   readonly parkAfter: number
+  /** The definition sets no `parkAfter`. */
+  readonly retriesParked?: boolean
   readonly abortOnCancel?: boolean | undefined
   readonly defaults?: WorkflowDefaults
   readonly refusals?: RefusalLog

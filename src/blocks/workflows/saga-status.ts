@@ -1,4 +1,4 @@
-import { parkedStep } from './lifecycle.ts'
+import { parkedReason, parkedStep } from './lifecycle.ts'
 import {
   hasEnded,
   mayBeCancelled,
@@ -68,7 +68,7 @@ export interface WorkflowStatus
 /** Inputs and results are left out: they may hold what an operator should not see. */
 export function statusOf(path: string, record: SagaRecord): WorkflowStatus {
   const { kind, state, atMs, endMs, error } = record
-  const parked = record.parked ?? (state === 'running' ? record.bug?.text : undefined)
+  const parked = parkedReason(record)
   const { name, id } = placeOf(path)
   const isForward = state === 'running' || state === 'completed'
   const steps = record.steps.map((step) => stepStatus(step, record))

@@ -15,6 +15,7 @@ import { type WorkflowStatus, statusOf } from './saga-status.ts'
 import { indexedStatesOf, isIndexBuilt, isIndexed } from './state-index.ts'
 import { storedSegments } from '../../core/messages/stored-names.ts'
 import { runOutcome } from './run-endings.ts'
+import { parkedReason } from './lifecycle.ts'
 
 /**
  * The states that you can search for. `open` matches all unfinished workflows. `parked` includes those suspended
@@ -172,7 +173,7 @@ function filterOf(
   const part = shortText('error', error, 300) ?? ''
   return (record) => {
     if ((record.endMs ?? -Infinity) < endedMs) return false
-    if (!(record.parked ?? record.error ?? record.bug?.text ?? '').includes(part)) return false
+    if (!(parkedReason(record) ?? record.error ?? record.bug?.text ?? '').includes(part)) return false
     if (record.atMs > beforeMs || record.atMs < afterMs) return false
     if (state === 'failed') return runOutcome(record).state === 'failed'
     if (isIndexed(state)) return indexedStatesOf(record).includes(state)

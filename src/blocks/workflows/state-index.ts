@@ -10,6 +10,7 @@ import { keysIn } from '../../core/block/range-pages.ts'
 import type { CallOptions, KeyValue, Operation, Store } from '../../core/contracts/store.ts'
 import { hasEnded, keys, type SagaRecord, transactionsPrefix } from './saga-record.ts'
 import { isFailing, statusOf } from './saga-status.ts'
+import { parkedReason } from './lifecycle.ts'
 
 const openStates = ['parked', 'failing', 'compensating'] as const
 const endedStates = ['aborted', 'terminated', 'unresolved'] as const
@@ -39,10 +40,10 @@ export function isIndexed(state: string | undefined): state is IndexedState {
 }
 
 export function indexedStatesOf(record: SagaRecord): IndexedState[] {
-  const { state, parked, bug, steps } = record
+  const { state, steps } = record
   const states: IndexedState[] = state === 'running' || state === 'completed' ? [] : [state]
   if (hasEnded(record)) return record.hasUnresolved === true ? [...states, 'unresolved'] : states
-  if (parked !== undefined || (state === 'running' && bug !== undefined)) return [...states, 'parked']
+  if (parkedReason(record) !== undefined) return [...states, 'parked']
   const hasErrors = steps.some(({ error, undo }) => (error ?? undo?.error) !== undefined)
   return hasErrors && isFailing(statusOf('', record)) ? [...states, 'failing'] : states
 }

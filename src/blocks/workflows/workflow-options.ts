@@ -34,7 +34,8 @@ export interface WorkflowOptions {
   readonly perKey?: { readonly concurrency?: number; readonly rate?: RateOption }
   /**
    * How often a compensation, or a step past the point of no return, may fail before the workflow is parked
-   * (paused for an operator). Default 25, which takes about seven minutes.
+   * (paused for an operator). Default 25, which takes about seven minutes. Under `compatibility: '0.5'`, the work is
+   * then still retried every few minutes, unless you set this.
    */
   readonly parkAfter?: number
   /**

@@ -102,8 +102,9 @@ export const safeDefaults = {
   },
   'test-clock': {
     blocks: ['workflows'],
-    '0.4': "A workflow test's clock frees ids, but deletes no record and refills no rate limit.",
-    '0.5': "A workflow test's clock also moves retention, rate limits and circuit breakers.",
+    '0.4': "A workflow test's clock moves only workflows. It frees their ids, but deletes no record.",
+    '0.5':
+      "A workflow test's clock moves every block: also jobs, schedules, actors' timers, rate limits and expiry.",
   },
   'throwing-tells': {
     blocks: ['actors'],
@@ -192,6 +193,18 @@ export const safeDefaults = {
     blocks: ['workflows'],
     '0.4': 'A `Response` that a step returns becomes `{}`.',
     '0.5': 'A `Response` that a step returns keeps its `ok` and `status`.',
+  },
+  'failed-response': {
+    blocks: ['queues', 'workflows', 'cron'],
+    '0.4': 'A job, step or cron run that returns a `Response` succeeds, whatever its status.',
+    '0.5':
+      'A job, step or cron run that returns a `Response` with status 5xx, 408 or 429 fails that attempt.',
+  },
+  'parked-retries': {
+    blocks: ['workflows'],
+    '0.4': 'A compensation or irreversible step stops after 25 failures, until an operator retries it.',
+    '0.5':
+      'A compensation or irreversible step is still retried every few minutes after it has parked its run.',
   },
   'task-backoff': {
     blocks: ['compute'],

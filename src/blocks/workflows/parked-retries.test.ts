@@ -1,0 +1,81 @@
+import { describe, expect, test } from 'vitest'
+import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
+import type { Compatibility } from '../../core/contracts/world.ts'
+import { reject } from '../../core/retries/retry-errors.ts'
+import { TransactionService } from '../transactions/transaction-service.ts'
+import type { WorkflowContext } from './saga.ts'
+
+const minute = 60_000
+type Body = (workflow: WorkflowContext, call: () => void) => Promise<void>
+
+const refund: Body = async (workflow, compensate) => {
+  await workflow.step('pay', () => 1, { compensate })
+  throw reject('sold out')
+}
+const finalCharge: Body = async (workflow, call) => {
+  await workflow.pointOfNoReturn()
+  await workflow.step('pay', call)
+}
+
+describe.each([
+  ['a compensation', refund, 'aborted'],
+  ['an irreversible step', finalCharge, 'completed'],
+] as const)('%s whose provider is down', (_, body, ending) => {
+  async function parkedRun(
+    app: App,
+    { compatibility = '0.5' as Compatibility, options = {}, error = new Error('down') } = {},
+  ) {
+    const service = new TransactionService({ ...app, world: { ...app.world, compatibility } })
+    const provider = { isDown: true, calls: 0 }
+    const call = () => {
+      provider.calls += 1
+      if (provider.isDown) throw error
+    }
+    const flow = service.open('flow', (workflow) => body(workflow, call), options)
+    await flow.start(null, { id: '1' })
+    await sleep(app.world, 10 * minute)
+    expect((await flow.status('1')).parked).toBe('pay: down')
+    provider.calls = 0
+    return { service, flow, provider }
+  }
+
+  test('stays in the list of parked runs, is retried slowly, and recovers by itself', () =>
+    simulate(async (app) => {
+      const { service, flow, provider } = await parkedRun(app)
+      const found = async () => JSON.stringify(await service.search({ state: 'parked', error: 'pay: down' }))
+      await sleep(app.world, 11 * minute)
+      expect(await found()).toContain('pay: down')
+      expect(provider.calls).toBeOneOf([2, 3, 4, 5])
+      provider.isDown = false
+      await sleep(app.world, 6 * minute)
+      expect(await flow.status('1')).toMatchObject({ state: ending, parked: undefined })
+      expect(await found()).not.toContain('pay: down')
+    }))
+
+  test.each([
+    ['retry', 1],
+    ['skip', 0],
+  ] as const)("ends at an operator's %s, and is not called afterwards", (action, calls) =>
+    simulate(async (app) => {
+      const { flow, provider } = await parkedRun(app)
+      provider.isDown = false
+      expect(await flow[action]('1')).toBe(true)
+      await sleep(app.world, 2_000)
+      expect((await flow.status('1')).state).toBe(ending)
+      await sleep(app.world, 6 * minute)
+      expect(provider.calls).toBe(calls)
+    }),
+  )
+
+  test.each([
+    ['without the setting', { compatibility: '0.4' }],
+    ['with parkAfter', { options: { parkAfter: 3 } }],
+    ['after a reject', { error: reject('down') }],
+  ] as const)('waits for an operator %s', (_name, given) =>
+    simulate(async (app) => {
+      const { provider } = await parkedRun(app, given)
+      await sleep(app.world, 6 * minute)
+      expect(provider.calls).toBe(0)
+    }),
+  )
+})
