@@ -1,5 +1,6 @@
 // Dates and lost parts, with and without `compatibility: '0.5'`.
 import { pathToFileURL } from 'node:url'
+import { deserialize, serialize } from 'node:v8'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
 import { runCommand } from '../../src/cli/command-run.test-support.ts'
@@ -10,8 +11,11 @@ import { scratchFolder } from '../processes/support/scratch-folder.ts'
 
 const safe = { compatibility: '0.5' } as const
 const text = new Date(1).toISOString()
-const value = { at: new Date(1), text }
-const asText = { at: text, text }
+const lookalike = { type: 'Buffer', data: [0, 255] }
+const value = { at: new Date(1), text, bytes: Buffer.from([0, 255]), lookalike }
+const asText = { at: text, text, bytes: lookalike, lookalike }
+/** Keeps types, but not the identity by which a date or buffer that was read keeps its mark. */
+const copied = (input: unknown): unknown => deserialize(serialize(input))
 const echo = (input: unknown) => input
 
 async function opened(options: OpenOptions): Promise<Althing> {
@@ -55,15 +59,15 @@ const trips: Record<string, (althing: Althing, value: unknown) => Promise<unknow
     return await firstData(topics.open('b').read())
   },
   async bus({ bus }, value) {
-    await bus.reply('a', ({ data }) => structuredClone(data))
+    await bus.reply('a', ({ data }) => copied(data))
     return await bus.request('a', value)
   },
   async queue({ queues }, value) {
-    queues.open('a').process(({ data }) => structuredClone(data))
+    queues.open('a').process(({ data }) => copied(data))
     return await (await queues.open('a').add(value)).result()
   },
   workflow: ({ workflows }, value) =>
-    workflows.open('a', (workflow, input) => workflow.step('a', () => structuredClone(input))).run(value),
+    workflows.open('a', (workflow, input) => workflow.step('a', () => copied(input))).run(value),
   async task({ compute }, value) {
     await compute.work({ tasks: { echo } })
     return await compute.run('echo', value)
@@ -75,7 +79,7 @@ const trips: Record<string, (althing: Althing, value: unknown) => Promise<unknow
 }
 
 describe.each(Object.entries(trips))('%s', (_, trip) => {
-  test('keeps a date only with the setting, and leaves text alone', async () => {
+  test('keeps a date and a buffer only with the setting, and leaves text alone', async () => {
     expect(await trip(await opened(safe), value)).toEqual(value)
     expect(await trip(await opened({}), value)).toEqual(asText)
     expect(await trip(await opened({ ...safe, keepDates: false }), value)).toEqual(asText)
@@ -120,7 +124,8 @@ test('a process without the setting can compare a kept date, and writes it back'
 })
 
 test('the stored form never changes, and marks nothing in the JSON of outsiders', () => {
-  const stored = '{"at":"1970-01-01T00:00:00.001Z" \t,"text":"1970-01-01T00:00:00.001Z"}'
+  const stored =
+    '{"at":"1970-01-01T00:00:00.001Z" \t,"text":"1970-01-01T00:00:00.001Z","bytes":{"type":"Buffer" \t,"data":[0,255]},"lookalike":{"type":"Buffer","data":[0,255]}}'
   for (const dialect of ['internal+dates', 'lossless+dates', 'shared+dates', 'store+dates'] as const) {
     expect(exactJson(value, dialect)).toBe(stored)
     expect(parseExactJson(stored, dialect)).toEqual(value)

@@ -1,10 +1,16 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { Althing } from '../../src/blocks/althing.ts'
 import { createDeferred } from '../../src/core/base/deferred.ts'
 import { simulate, sleep } from '../../src/core/block/test-bed.test-support.ts'
 
 const text = '2020-01-02T03:04:05.678Z'
-const row = () => ({ at: [new Date(text)], text, tabbed: `"${text}"\t` })
+let bytes: Buffer[] = []
+const row = () => ({
+  at: [new Date(text)],
+  text,
+  tabbed: `"${text}"\t`,
+  bytes: bytes.map((each) => Buffer.from(each)),
+})
 
 /** The caller is not the host, so values cross a connection. */
 async function actor(althing: Althing, got: (value: unknown) => void, copyValues = false) {
@@ -93,3 +99,13 @@ describe.each([true, false])('with keepDates: %s', (keepDates) => {
       expect(await rows.call('ada', 'load')).toEqual([row(), row(), row()])
     }))
 })
+
+test.each(Object.entries(ways))('with the defaults of 0.5, %s keeps buffers too', (_, way) =>
+  simulate(async ({ store, world }) => {
+    bytes = [Buffer.from('é'), Buffer.alloc(0)]
+    onTestFinished(() => void (bytes = []))
+    const got = createDeferred<unknown>()
+    await way(new Althing(store, world, { compatibility: '0.5' }), got.resolve)
+    expect(await got.promise).toEqual(row())
+  }),
+)

@@ -12,7 +12,7 @@ import { valueIn } from './values.ts'
 import { type WorkflowStatus, statusOf, type StepStatus } from './saga-status.ts'
 
 /** How a `Date` ends in the dialects of JSON that keep it. */
-const dateEnd = /Z" ?\t/
+const dateEnd = /(?:Z|Buffer)" ?\t/
 
 /** One step, wait or child in a workflow's history. */
 export interface StepHistory extends StepStatus {

@@ -13,18 +13,23 @@ import { markedCollection, markedNumber, markOfCollection, markOfNumber } from '
  * - `quiet`: as `internal`, for readers that expect a `Date` as text.
  *
  * With `+dates`, the text of a `Date` ends with a space and a tab, and releases before 0.5 read it as text. `internal`, `lossless`
- * and `store` read such a date too, and keep it when they write it back.
+ * and `store` read such a date too, and keep it when they write it back. The same mark follows the `type` of a `Buffer`.
  */
 export type JsonDialect = BaseDialect | `${BaseDialect}+dates` | 'dated' | 'quiet'
 export type BaseDialect = 'internal' | 'lossless' | 'shared' | 'store'
 
 const dateMark = ' \t'
-/** The dates that were read with {@link dateMark}. */
-const keptDates = new WeakSet<Date>()
+const bufferStart = `{"type":"Buffer"${dateMark},"data":`
+/** The dates and buffers that were read with {@link dateMark}. */
+const keptParts = new WeakSet<object>()
 
 /** Whether this dialect writes `date` so that it comes back as a `Date`. */
 export function keepsDate(dialect: JsonDialect, date: Date): boolean {
-  return dialect === 'dated' || dialect.endsWith('+dates') || (readsDates(dialect) && keptDates.has(date))
+  return dialect === 'dated' || marks(dialect, date)
+}
+
+function marks(dialect: JsonDialect, part: object): boolean {
+  return dialect.endsWith('+dates') || (readsDates(dialect) && keptParts.has(part))
 }
 
 function readsDates(dialect: JsonDialect): boolean {
@@ -128,13 +133,16 @@ class JsonWriter {
     let value = given
     if (hasToJson(given)) {
       if (isDate(given) && keepsDate(this.#dialect, given) && !Number.isNaN(given.getTime()))
-        return `"${given.toISOString()}"${this.#dialect === 'dated' && !keptDates.has(given) ? '\t' : dateMark}`
+        return `"${given.toISOString()}"${this.#dialect === 'dated' && !keptParts.has(given) ? '\t' : dateMark}`
       this.#report(
         'converted',
         given,
         withArticle(tagOf(given)),
         'plain JSON data, such as the result of its toJSON()',
       )
+      // It is reported even so, because state that must stay unchanged cannot freeze it.
+      if (ArrayBuffer.isView(given) && Buffer.isBuffer(given) && marks(this.#dialect, given))
+        return `${bufferStart}[${given.join()}]}`
       value = given.toJSON(String(this.#names.at(-1) ?? ''))
     }
     if (typeof value === 'number') return this.#number(value)
@@ -254,8 +262,9 @@ function isLongInteger(text: string): boolean {
   return text.length >= 16 && /^-?\d+$/.test(text) && !Number.isSafeInteger(Number(text))
 }
 
-/** A number, or a text with the colon that makes a name of it. */
-const token = /"[^"\\]*(?:\\.[^"\\]*)*"(\s*:)?|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g
+/** A marked buffer, a number, or a text with the colon that makes a name of it. */
+const token =
+  /\{"type":"Buffer" \t,"data":\[[\d,]*\]\}|"[^"\\]*(?:\\.[^"\\]*)*"(\s*:)?|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g
 const isoDate = /^"[+-]?\d+-\d\d-\d\dT[\d:.]{12}Z"$/
 /** Only these can be numbers that JavaScript cannot hold. */
 const suspicious = /(?:^|[\s:,[])-?(?:\d{16}|[\d.]+[eE]\+?\d{3})/
@@ -287,6 +296,8 @@ function withMarkedParts(text: string, dialect: JsonDialect): unknown {
     if (hasTab && isOwn(dialect) && isoDate.test(part)) return `"\\u0000d${part.slice(1)}`
     if (text.startsWith(dateMark, at + part.length) && readsDates(dialect) && isoDate.test(part))
       return `"\\u0000k${part.slice(1)}`
+    if (part.startsWith(bufferStart))
+      return readsDates(dialect) ? `"\\u0000b${part.slice(bufferStart.length, -1)}"` : part
     if (part.startsWith('"')) return part.startsWith('"\\u0000') ? `"\\u0000${part.slice(1)}` : part
     if (!Number.isFinite(Number(part)))
       throw new RangeError(`${part} in the JSON text is too large for a JavaScript number`)
@@ -310,14 +321,14 @@ function revived(_: string, part: unknown): unknown {
     return part.build(Object.values(part).slice(0, -1))
   if (typeof part !== 'string' || !part.startsWith('\0')) return part
   if (part[1] === 'd') return new Date(part.slice(2))
-  if (part[1] === 'k') return keptDate(part.slice(2))
+  if (part[1] === 'b') return kept(Buffer.from(JSON.parse(part.slice(2)) as number[]))
+  if (part[1] === 'k') return kept(new Date(part.slice(2)))
   if (part[1] === 'n') return markedNumber(Number(part.slice(2)))
   if (part[1] === 'c') return (items: unknown[]) => markedCollection(Number(part.slice(2)), items)
   return part[1] === '\0' ? part.slice(1) : BigInt(part.slice(1))
 }
 
-function keptDate(text: string): Date {
-  const date = new Date(text)
-  keptDates.add(date)
-  return date
+function kept(part: object): object {
+  keptParts.add(part)
+  return part
 }

@@ -24,8 +24,9 @@ export const safeDefaults = {
   },
   'kept-dates': {
     blocks: [],
-    '0.4': 'A `Date` comes back as text, unless `keepDates` covers its block.',
-    '0.5': 'A `Date` that you store or send comes back as a `Date`.',
+    '0.4':
+      'A `Date` comes back as text, unless `keepDates` covers its block. A `Buffer` comes back as a plain object.',
+    '0.5': 'A `Date` or `Buffer` that you store or send comes back with its type.',
   },
   'lost-values': {
     blocks: [],
