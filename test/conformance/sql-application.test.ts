@@ -366,3 +366,17 @@ describe.skipIf(isAbsent)('a signal in a transaction', () => {
     expect(await transactions.saga('order', paid).result('1')).toBe(30)
   })
 })
+
+test.skipIf(isAbsent)('a job replaces a cancelled one, also in a transaction', async () => {
+  const { url, commit } = await scene()
+  await using althing = await open(url, { compatibility: '0.5', timeout: '1m' })
+  const queue = althing.queues.open('reminders')
+  await queue.add('Monday', { id: '1' })
+  await queue.cancel('1')
+  expect((await queue.add('Tuesday', { id: '1' })).isNew).toBe(true)
+  await queue.cancel('1')
+  // On a slow machine, the second connection may not answer in time.
+  const add = () => commit((transaction) => queue.add('Friday', { id: '1', transaction }))
+  await expect.poll(async () => (await add()).isNew).toBe(true)
+  expect((await queue.receive())?.data).toBe('Friday')
+})

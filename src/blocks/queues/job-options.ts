@@ -22,7 +22,7 @@ import type { Setting } from '../../core/contracts/call-options.ts'
 export interface JobOptions extends MessageOptions, Omit<WriteOptions, 'timeout'> {
   /**
    * A unique id for deduplication. Jobs with the same id are ignored until this one has ended, and for at
-   * least ten minutes after it was added. Default: a generated id.
+   * least ten minutes after it was added. Under `compatibility: '0.5'`, a cancelled job's id is free at once. Default: a generated id.
    */
   readonly id?: string
   /** Groups jobs, for example by customer. The queue's `perKey` limits apply to each key separately. */

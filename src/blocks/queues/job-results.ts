@@ -20,12 +20,15 @@ import { endsJob } from './model/records.ts'
 import type { QueueLink } from './queue-link.ts'
 import { readRanges } from './upgrade/layout-state.ts'
 import { OldProducer } from './upgrade/old-producer.ts'
+import { keeps } from '../../core/contracts/compatibility.ts'
 
 type End = Pick<StoredJob, 'state' | 'note' | 'attempts'>
 
 interface Waiters {
   readonly end: Deferred<End | undefined>
   callers: number
+  /** A cancellation that was heard of. It may be that of an earlier job with this id. */
+  cancelled?: End
   /** Stops the stream that follows this job alone. */
   alone?: AbortController | undefined
   /** Stops the wait for an end in the layout of version 0.1.0. */
@@ -167,8 +170,11 @@ export class JobResults {
     const waiters = this.#waiting.get(id)
     if (waiters === undefined) return
     const isGone = to === 'completed' || to === 'removed'
-    if (to === 'cancelled') waiters.end.resolve({ state: to, attempts, note: '' })
-    else if (isGone && from === 'active' && isResult(text))
+    if (to === 'cancelled') {
+      waiters.cancelled = { state: to, attempts, note: '' }
+      if (keeps(this.#link.world, 'cancelled-ids')) waiters.end.resolve(waiters.cancelled)
+      else this.#read([id])
+    } else if (isGone && from === 'active' && isResult(text))
       waiters.end.resolve({ state: 'completed', attempts, note: text && `{"result":${text}}` })
     else if (isGone || to === 'dead') this.#read([id])
   }
@@ -191,7 +197,8 @@ export class JobResults {
       void this.#readLater(ids.filter((_, i) => found[i] === 'inbox'))
       for (const [i, job] of found.entries())
         if (job === 'old-layout') void this.#awaitInOldLayout(ids[i] as string)
-        else if (job === undefined || (job !== 'inbox' && hasEnded(job))) waiters[i]?.end.resolve(job)
+        else if (job === undefined || (job !== 'inbox' && hasEnded(job)))
+          waiters[i]?.end.resolve(job ?? waiters[i].cancelled)
     } catch (error) {
       this.#failIfRefused(error)
       for (const id of ids) if (this.#waiting.has(id)) this.#unread.add(id)

@@ -46,6 +46,8 @@ import { type Listing, listing, pagedListing } from '../../core/contracts/listin
 import type { World } from '../../core/contracts/world.ts'
 import { type JobFilter, type JobSummary } from './job-finder.ts'
 import { awaitResult, type ResultOptions } from '../../core/block/result-wait.ts'
+import { secondConnectionMs } from '../../core/contracts/sql-transaction.ts'
+import { freeCancelledIds, replacesCancelled } from './cancelled-ids.ts'
 
 /** Options for `queues.open`. */
 export interface QueueOptions<Payload> extends QueueSettingsOptions {
@@ -225,7 +227,10 @@ export class Queue<Payload = unknown, Result = unknown> {
     }
     const addition = this.#prepared(await this.#encoded(data), options)
     await this.#takePlaces(1, signal)
-    return this.#added(options.id ?? addition.job.id, await this.#intake.add(addition))
+    const isNew =
+      (await this.#intake.add(addition)) ||
+      ((await this.#freeIds([options], {})).size > 0 && (await this.#intake.add(addition)))
+    return this.#added(options.id ?? addition.job.id, isNew)
   }
 
   /**
@@ -256,10 +261,33 @@ export class Queue<Payload = unknown, Result = unknown> {
       )
     if (transaction === undefined) await this.#takePlaces(additions.length, signal)
     else this.#assertOpen()
-    const areNew = await (transaction === undefined
-      ? this.#intake.addMany(additions, { signal, timeoutMs, fence })
-      : this.#intake.addIn(transaction, additions, { signal, fence }))
-    return additions.map(({ job }, i) => this.#added(jobs[i]?.id ?? job.id, areNew[i] === true))
+    const added = new Set<Addition>()
+    const store = async (some: readonly Addition[]): Promise<void> => {
+      const areNew = await (transaction === undefined
+        ? this.#intake.addMany(some, { signal, timeoutMs, fence })
+        : this.#intake.addIn(transaction, some, { signal, fence }))
+      for (const [i, each] of some.entries()) if (areNew[i] === true) added.add(each)
+    }
+    await store(additions)
+    if (added.size < additions.length) {
+      const free = await this.#freeIds(
+        jobs.filter((_, i) => !added.has(additions[i] as Addition)),
+        call,
+      )
+      if (free.size > 0) await store(additions.filter((each) => !added.has(each) && free.has(each.job.id)))
+    }
+    return additions.map((each, i) => this.#added(jobs[i]?.id ?? each.job.id, added.has(each)))
+  }
+
+  async #freeIds(
+    jobs: readonly JobOptions[],
+    call: WriteOptions & InTransaction,
+  ): Promise<ReadonlySet<string>> {
+    const { link } = this.#parts
+    const ids = jobs.filter((job) => replacesCancelled(link, job)).map(({ id = '' }) => keySegment('id', id))
+    if (call.transaction === undefined) return await freeCancelledIds(link, ids, call)
+    const briefly = { ...call, timeoutMs: secondConnectionMs }
+    return await freeCancelledIds(link, ids, briefly).catch(ifError('timeout', new Set<string>()))
   }
 
   /**
@@ -274,6 +302,7 @@ export class Queue<Payload = unknown, Result = unknown> {
    */
   async writes(data: Payload, options: JobOptions = {}): Promise<JobWrites> {
     const addition = this.#prepared(await this.#encoded(data), options)
+    await this.#freeIds([options], options)
     const writes = { id: options.id ?? addition.job.id, ...(await this.#intake.writes(addition)) }
     if (options.fence === undefined) return writes
     return { ...writes, compare: [...fencesOf(options.fence).map(fenceCompare), ...writes.compare] }

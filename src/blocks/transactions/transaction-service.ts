@@ -62,6 +62,7 @@ import { type WorkflowOptions, workflowDefaults, workflowOptionNames } from '../
 import type { WorkflowStatus } from '../workflows/saga-status.ts'
 import { callNames, callOptions, checkOptionNames } from '../../core/contracts/call-options.ts'
 import { type Listing, pagedListing } from '../../core/contracts/listing.ts'
+import { relayed } from '../queues/cancelled-ids.ts'
 
 /**
  * The guarantees that transactions require of the engine. They include `durable`, because a lost decision
@@ -363,7 +364,7 @@ export class TransactionService extends Service {
     const table = await this.#table(database, 'outbox', options).create(outboxColumns)
     await catchUpSequence(table)
     const toQueues: OutboxSink = {
-      send: ({ topic, data, ...job }) => this.#queues.queue(topic).add(data as string, job),
+      send: ({ topic, data, ...job }) => this.#queues.queue(topic).add(data as string, relayed(job)),
     }
     const owners = new OutboxOwners(store, world, name)
     const startRelay: Outbox<Connection>['relay'] = (given = {}) => {

@@ -68,7 +68,8 @@ export const safeDefaults = {
   'abort-on-cancel': {
     blocks: ['workflows'],
     '0.4': "`cancel` reaches a workflow's running step at its next heartbeat.",
-    '0.5': "`cancel` reaches a workflow's running steps and children within a second.",
+    '0.5':
+      "`cancel` reaches a workflow's running steps and children within a second. A step with a compensation may first run for 10 s.",
   },
   'workflow-deadlocks': {
     blocks: ['workflows'],
@@ -199,13 +200,24 @@ export const safeDefaults = {
     blocks: ['queues', 'workflows', 'cron'],
     '0.4': 'A job, step or cron run that returns a `Response` succeeds, whatever its status.',
     '0.5':
-      'A job, step or cron run that returns a `Response` with status 5xx, 408 or 429 fails that attempt.',
+      'A job, step or cron run that returns a `Response` with an error status fails. It is retried after 5xx, 408 and 429.',
   },
   'parked-retries': {
     blocks: ['workflows'],
     '0.4': 'A compensation or irreversible step stops after 25 failures, until an operator retries it.',
     '0.5':
       'A compensation or irreversible step is still retried every few minutes after it has parked its run.',
+  },
+  'sql-constraints': {
+    blocks: ['workflows'],
+    '0.4': "A workflow's SQL transaction is retried when it violates a constraint.",
+    '0.5':
+      "A workflow's SQL transaction fails at once when it violates a constraint, such as a unique index.",
+  },
+  'cancelled-ids': {
+    blocks: ['queues'],
+    '0.4': "A cancelled job's id stays taken for ten minutes after its `add`.",
+    '0.5': '`add` replaces a cancelled job that has the same id.',
   },
   'task-backoff': {
     blocks: ['compute'],

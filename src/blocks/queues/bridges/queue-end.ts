@@ -11,6 +11,7 @@ import {
   type BridgeReceiveOptions,
   type Take,
 } from './bridge-end.ts'
+import { relayed } from '../cancelled-ids.ts'
 
 /** The queue methods that a bridge needs, for any payload type. */
 export interface BridgedQueue {
@@ -34,7 +35,7 @@ export class QueueEnd implements BridgeEnd {
     const { traceparent, contentType, headers } = header
     const said = { subject, type, version, source, correlationId, priority, ttl }
     // One that was added before is not added again.
-    await this.#queue.add(data as never, { ...said, traceparent, contentType, headers, id })
+    await this.#queue.add(data as never, relayed({ ...said, traceparent, contentType, headers, id }))
   }
 
   async receive(take: Take, { concurrency, signal }: BridgeReceiveOptions): Promise<void> {
