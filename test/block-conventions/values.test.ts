@@ -85,7 +85,7 @@ describe.each(Object.entries(trips))('%s', (_, trip) => {
     expect(await trip(await opened({ ...safe, keepDates: false }), value)).toEqual(asText)
   })
 
-  test.each([new Map([[1, 2]]), Number.NaN])('refuses %s with the setting', async (part) => {
+  test.each([new Map([[1, 2]]), Number.NaN, new Date('x')])('refuses %s with the setting', async (part) => {
     await expect(trip(await opened(safe), { part })).rejects.toMatchObject({ code: 'invalid-argument' })
   })
 })

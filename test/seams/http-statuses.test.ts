@@ -54,7 +54,7 @@ describe.each(Object.entries(runners))('a %s', (_, runner) => {
     ['0.4', 503, 1],
     ['0.5', 503, 2],
     ['0.5', 429, 2],
-    ['0.5', 404, 1],
+    ['0.5', 302, 1],
   ] as const)(
     'with compatibility %s and a first status %i makes %i calls',
     async (compatibility, status, calls) => {
@@ -64,4 +64,11 @@ describe.each(Object.entries(runners))('a %s', (_, runner) => {
       expect(run).toHaveBeenCalledTimes(calls)
     },
   )
+})
+
+test.each(['job', 'step'])('a %s that returns a 402 fails at once', async (name) => {
+  await using althing = await open('memory:', { compatibility: '0.5', logger: { log() {} } })
+  const run = vi.fn(answering(402))
+  await expect(runners[name]?.(althing, run)).rejects.toThrow('status 402')
+  expect(run).toHaveBeenCalledOnce()
 })

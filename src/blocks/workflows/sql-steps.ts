@@ -1,5 +1,5 @@
 import type { World } from '../../core/contracts/world.ts'
-import { reject } from '../queues/job-errors.ts'
+import { reject, wishOf } from '../../core/retries/retry-errors.ts'
 import { fenceKeptMs } from '../transactions/commit/ledger-participant.ts'
 import { digestOf } from '../transactions/digest.ts'
 import type { SqlDatabase } from '../transactions/sql/sql-database.ts'
@@ -8,6 +8,8 @@ import type { SqlTransactionSettings } from '../transactions/sql/transaction-opt
 import { textWithin } from './bugs.ts'
 import { valueIn } from './values.ts'
 import type { DateSetting } from '../../core/contracts/values.ts'
+import { keeps } from '../../core/contracts/compatibility.ts'
+import { sqlFailureOf } from '../../core/contracts/sql-transaction.ts'
 
 interface Row {
   /** JSON text. `null`: the step was given up, and may not commit any more. */
@@ -53,6 +55,8 @@ export class SqlSteps<Connection> {
       )
       signal.throwIfAborted()
       return valueIn(result)
+    }).catch((error: unknown) => {
+      throw violatesConstraint(error) && !keeps(dates, 'sql-constraints') ? reject(error as Error) : error
     })
   }
 
@@ -108,6 +112,13 @@ export class SqlSteps<Connection> {
       )
     return row
   }
+}
+
+/** SQLite has no SQLSTATE. The user's own `retryAfter` wins. */
+function violatesConstraint(error: unknown): boolean {
+  const { state = '', message } = sqlFailureOf(error)
+  const isViolation = state.startsWith('23') || /^[A-Z ]+ constraint failed/.test(message)
+  return isViolation && !('delayMs' in wishOf(error))
 }
 
 function foundIn(row: Row | undefined): Found {

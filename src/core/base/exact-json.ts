@@ -134,6 +134,8 @@ class JsonWriter {
     if (hasToJson(given)) {
       if (isDate(given) && keepsDate(this.#dialect, given) && !Number.isNaN(given.getTime()))
         return `"${given.toISOString()}"${this.#dialect === 'dated' && !keptParts.has(given) ? '\t' : dateMark}`
+      if (isDate(given) && this.#dialect.endsWith('+dates'))
+        this.#report('lost', given, 'an invalid Date', 'a valid Date')
       this.#report(
         'converted',
         given,

@@ -1,7 +1,7 @@
 import type { Setting } from './call-options.ts'
 import { isPlainJson } from '../base/exact-json.ts'
 import { keeps } from './compatibility.ts'
-import { storedJson } from './values.ts'
+import { dialectFor, storedJson } from './values.ts'
 
 /** Saves reading the environment for each message. */
 const refusing = new WeakMap<Setting, boolean>()
@@ -16,6 +16,6 @@ export function checkLoss<Value>(world: Setting, field: string, value: Value): V
     refuses = keeps(world, 'lossy-values') || !keeps(world, 'lost-values')
     refusing.set(world, refuses)
   }
-  if (refuses && !isPlainJson(value)) storedJson(field, value)
+  if (refuses && !isPlainJson(value)) storedJson(field, value, dialectFor(world, 'store'))
   return value
 }

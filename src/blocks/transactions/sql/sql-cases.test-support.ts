@@ -48,6 +48,32 @@ export function testSql<Connection>(databaseOf: () => SqlDatabase<Connection>) {
     expect(await party.undecided?.()).toEqual([{ id: 'open', attempt: 1 }])
   })
 
+  test.each([
+    ['0.4', 'slots_a', 2],
+    ['0.5', 'slots_b', 1],
+  ] as const)(
+    'with %s, a step that violates the key of %s makes %i attempts',
+    (compatibility, table, attempts) =>
+      testSaga(
+        async ({ althing }) => {
+          const database = databaseOf()
+          await database.transaction((db) =>
+            database.query(db, `create table ${table} (id integer primary key)`),
+          )
+          const reserve = vi.fn(
+            async (db: Connection) => void (await database.query(db, `insert into ${table} values (1)`)),
+          )
+          const flow = althing.workflows.open('book', (workflow) =>
+            workflow.transaction('reserve', database, reserve, { attempts: 2 }),
+          )
+          await flow.run(null)
+          await expect(flow.run(null)).rejects.toMatchObject({ code: 'failed' })
+          expect(reserve).toHaveBeenCalledTimes(1 + attempts)
+        },
+        { compatibility },
+      ),
+  )
+
   test('a dropped table comes back', async () => {
     const database = databaseOf()
     const inbox = await (await opened()).transactions.inbox(database, { table: 'dropped' })
