@@ -2,6 +2,33 @@ import type { Mutation } from './mutation.ts'
 
 export const workflowMutations: readonly Mutation[] = [
   {
+    name: 'parked-refund-is-never-retried',
+    file: 'blocks/workflows/lifecycle.ts',
+    find: 'policy.retriesParked === true',
+    replace: 'false',
+    source: "a provider's outage may outlast all attempts",
+    test: 'blocks/workflows/parked-retries.test.ts',
+    title: 'recovers by itself',
+  },
+  {
+    name: 'parked-rollback-is-never-replayed',
+    file: 'blocks/workflows/compensations.ts',
+    find: 'scheduler.wait(world.clock.wallMs() + replayMs)',
+    replace: 'void world',
+    source: 'a deploy may bring the compensation back',
+    test: 'blocks/workflows/parked-retries.test.ts',
+    title: 'bad deploy',
+  },
+  {
+    name: 'cancel-aborts-a-short-charge',
+    file: 'blocks/workflows/attempt.ts',
+    find: 'if (leftMs > 0)',
+    replace: 'if (false)',
+    source: 'an aborted request may take effect after its refund',
+    test: 'blocks/workflows/safe-defaults.test.ts',
+    title: 'short charge',
+  },
+  {
     name: 'resume-reorders-outcomes',
     file: 'blocks/workflows/calls.ts',
     find: 'scheduler.reserve(known.order)',

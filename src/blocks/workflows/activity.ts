@@ -52,6 +52,8 @@ const lostRace =
   'it lost a race: the step was cancelled, because another member of workflow.race() finished first'
 /** Shorter attempts cost no watch. */
 const cancelWatchAfterMs = 400
+/** An aborted request may still take effect, and after its compensation. So a short one is left to finish. */
+const finishWithinMs = 10_000
 
 /** Runs attempts of a step, or of its compensation, until that is done or has failed for good. */
 export class Activity {
@@ -272,8 +274,10 @@ export class Activity {
     }
     // The signal runs the step's code, which must stay out of the function's turn.
     this.stop = () => void scheduler.untilAtRest().then(lose)
-    if (this.#execution.abortsOnCancel)
-      attempt.after('cancel', cancelWatchAfterMs, () => this.#watchForCancel())
+    const { abortsOnCancel, definition } = this.#execution
+    const mayFinish = abortsOnCancel && definition.abortOnCancel === undefined && isRepeatable
+    if (mayFinish && this.#step.undo !== undefined) attempt.spareFor(finishWithinMs)
+    if (abortsOnCancel) attempt.after('cancel', cancelWatchAfterMs, () => this.#watchForCancel())
     const leftMs = deadlineMs - world.clock.wallMs()
     if (leftMs >= timeoutMs) return
     attempt.after('deadline', Math.max(0, leftMs), () => {

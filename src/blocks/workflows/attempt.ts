@@ -11,7 +11,7 @@ export interface AttemptLimits {
   readonly stopMs?: number | undefined
 }
 
-type Alarm = 'answer' | 'heartbeat' | 'save' | 'cancel' | 'deadline' | 'stop'
+type Alarm = 'answer' | 'heartbeat' | 'save' | 'cancel' | 'spared' | 'deadline' | 'stop'
 
 const heartbeatSaveMs = 1_000
 
@@ -31,6 +31,7 @@ export class Attempt {
   #failure: { readonly reason: unknown } | undefined
   readonly #alarms = new Map<Alarm, Timer>()
   #hasUnsavedBeat = false
+  #sparedUntilMs = -Infinity
 
   constructor(world: World, limits: AttemptLimits) {
     this.#world = world
@@ -55,10 +56,22 @@ export class Attempt {
       this.#alarms.set(alarm, this.#world.timers.after(ms, ring))
   }
 
+  /** Delays a cancellation until the attempt has run this long, unless it sends a heartbeat. */
+  spareFor(ms: number): void {
+    this.#sparedUntilMs = this.#world.clock.monotonicMs() + ms
+  }
+
+  cancel(reason: unknown): void {
+    const leftMs = this.#sparedUntilMs - this.#world.clock.monotonicMs()
+    if (leftMs > 0) this.after('spared', leftMs, () => this.stopping.abort(reason))
+    else this.stopping.abort(reason)
+  }
+
   /** Saves the first heartbeat at once, and then at most one each second. */
   beat(save: () => void): void {
     this.#expect('heartbeat', this.#limits.heartbeatMs)
     this.#hasUnsavedBeat = true
+    this.#sparedUntilMs = -Infinity
     const flush = (): void => {
       this.#alarms.delete('save')
       if (!this.#hasUnsavedBeat) return

@@ -1,12 +1,14 @@
 import { Activity, type ActivityOptions } from './activity.ts'
 import type { Execution } from './execution.ts'
-import { isWorkflow, type StepRecord } from './saga-record.ts'
+import { isWorkflow, sagaKeeps, type StepRecord } from './saga-record.ts'
 
 /** Gives the compensation of a step when it is due; `undefined` if there turns out to be nothing to undo. */
 export type Undo = (step: StepRecord) => ActivityOptions | undefined
 
 const missingCode =
   'the code no longer reaches this step or has dropped its compensate function; restore it and retry, or undo the step by hand and skip it'
+
+const replayMs = 60_000
 
 /** Undoes steps with the compensations that the function has declared. */
 export class Compensations {
@@ -39,21 +41,33 @@ export class Compensations {
 
   async #undo(step: StepRecord): Promise<void> {
     const execution = this.#execution
-    const { record, lifecycle, children, scheduler, draws } = execution
+    const { record, lifecycle, children, draws } = execution
     if (step.undo?.state === 'done') draws.skipPast(step.undo)
     if (step.undo?.state !== 'open') return
     if (step.attempts === 0 && step.state !== 'done') return lifecycle.waiveCompensation(step)
     if (step.queue !== undefined && step.queue !== record.queue) await execution.handTo(step.queue)
     await children.end(step)
     if (step.kind === 'child' && step.result === undefined) return lifecycle.waiveCompensation(step)
-    if (!this.declared.has(step)) {
-      lifecycle.park(missingCode, step)
-      return await scheduler.halt()
-    }
+    if (!this.declared.has(step)) return await this.#awaitCode(step)
+    if (step.undo.error === missingCode)
+      lifecycle.noteStep(step, { isOverdue: undefined, error: undefined }, step.undo)
     const options = this.declared.get(step)?.(step)
     if (options === undefined) return lifecycle.waiveCompensation(step)
     if (step.unended !== undefined && options.stopMs !== undefined)
       lifecycle.noteStep(step, { isAbandoned: true })
     await new Activity(execution, step, options, step.undo).run()
+  }
+
+  /** A later replay may find the compensation, once a bad deploy has been rolled back. */
+  #awaitCode(step: StepRecord): Promise<never> {
+    const { record, lifecycle, scheduler, world } = this.#execution
+    if (sagaKeeps(record, 'parked-retries') || record.state === 'running') lifecycle.park(missingCode, step)
+    else {
+      if (step.undo?.error !== missingCode)
+        this.#execution.log('error', 'the rollback of a workflow is parked', missingCode, { step: step.name })
+      lifecycle.noteStep(step, { isOverdue: true, error: missingCode }, step.undo)
+      scheduler.wait(world.clock.wallMs() + replayMs)
+    }
+    return scheduler.halt()
   }
 }

@@ -118,7 +118,7 @@ export class Execution {
     await this.scheduler.save()
     if (this.record.state === 'running') return
     const reason = new AlthingError('aborted', `the workflow is rolling back: ${this.record.error}`)
-    for (const attempt of attempts) if (this.attempts.get(attempt)) attempt.stopping.abort(reason)
+    for (const attempt of attempts) if (this.attempts.get(attempt)) attempt.cancel(reason)
     // A step may be slow to stop, and the children must not work on meanwhile.
     if (this.abortsOnCancel) await Promise.all(this.record.steps.map((step) => this.children.cancel(step)))
   }

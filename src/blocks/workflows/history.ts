@@ -255,7 +255,7 @@ function pageRange(record: SagaRecord, from: number, end = from): { key: string;
 }
 
 function workInFlight(step: StepRecord): Attempts | undefined {
-  if (step.undo?.state === 'open' && step.undo.attempts > 0) return step.undo
+  if (step.undo?.state === 'open' && (step.undo.attempts > 0 || step.undo.isOverdue)) return step.undo
   return step.state === 'open' ? step : undefined
 }
 

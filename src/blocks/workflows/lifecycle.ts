@@ -41,6 +41,8 @@ export type Verdict = 'retrying' | 'in-doubt' | 'declined' | 'failed' | 'exhaust
 type Notes = 'hasOutput' | 'isSharedByStep' | 'patches' | 'locks' | 'takenSignals' | 'unresolved'
 type Routing = 'queue' | 'job' | 'worker' | 'timer' | 'timerMs'
 type StepNotes =
+  | 'error'
+  | 'isOverdue'
   | 'failedAt'
   | 'progress'
   | 'draws'

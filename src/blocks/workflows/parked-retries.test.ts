@@ -79,3 +79,30 @@ describe.each([
     }),
   )
 })
+
+test.each([
+  ['0.4', 0],
+  ['0.5', 1],
+] as const)(
+  'with %s, a cancel during a bad deploy leads to %i refunds after its rollback',
+  (compatibility, expected) =>
+    simulate(async (app) => {
+      const service = new TransactionService({ ...app, world: { ...app.world, compatibility } })
+      let [isBad, refunds] = [false, 0]
+      const flow = service.open('flow', async (workflow) => {
+        if (isBad) await workflow.step('unguarded', () => 1)
+        // This result moves the step from the record to a page.
+        await workflow.step('pay', () => 'x'.repeat(3_000), { compensate: () => refunds++ })
+        await workflow.sleep('visit', '9d')
+      })
+      await flow.start(null, { id: '1' })
+      await sleep(app.world, 2_000)
+      isBad = true
+      await flow.cancel('1')
+      await sleep(app.world, 2 * minute)
+      expect((await service.search({ state: 'parked' })).transactions).toHaveLength(1)
+      isBad = false
+      await sleep(app.world, 2 * minute)
+      expect(refunds).toBe(expected)
+    }),
+)

@@ -1,6 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import type { Compatibility } from '../../core/contracts/world.ts'
+import { pause } from '../../core/contracts/waiting.ts'
 import { replayWorkflow, testWorkflow } from '../../testing/workflows/index.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 import type { WorkflowContext } from './saga.ts'
@@ -192,3 +193,22 @@ test('a history that was saved as JSON replays with its dates', () =>
     },
     { compatibility: '0.5' },
   ))
+
+test.each([
+  ['lets a short charge finish', 4_000, {}, 'charged'],
+  ['stops a long one', 20_000, {}, 'stopped'],
+  ['stops a short one with abortOnCancel', 4_000, { abortOnCancel: true }, 'stopped'],
+])('a cancellation %s before its refund', (_, chargeMs, options, outcome) =>
+  simulate(async (app) => {
+    const compensate = vi.fn()
+    const charge = ({ signal }: { signal: AbortSignal }) =>
+      pause(app.world, chargeMs, signal).then(() => (signal.aborted ? 'stopped' : 'charged'))
+    const body = (workflow: WorkflowContext) => workflow.step('charge', charge, { compensate })
+    const flow = serviceOf(app, '0.5').open('flow', body, options)
+    await flow.start(null, { id: '1' })
+    await sleep(app.world, 1_000)
+    await flow.cancel('1')
+    expect(await succeeds(flow.result('1'))).toBe(false)
+    expect(compensate).toHaveBeenCalledExactlyOnceWith(outcome, expect.anything())
+  }),
+)

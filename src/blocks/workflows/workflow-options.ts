@@ -46,7 +46,7 @@ export interface WorkflowOptions {
   /**
    * Whether `cancel` fires the `signal` of running steps, and cancels children, within a second. Otherwise
    * steps hear at their next heartbeat, and children once those steps have ended. Default false, or true with
-   * `compatibility: '0.5'`.
+   * `compatibility: '0.5'`. Unless you set it, a step with a compensation may first run for 10 s.
    */
   readonly abortOnCancel?: boolean
   /**
