@@ -4,6 +4,7 @@ import { erasure } from './erasure.ts'
 import { liveOutput, liveParts } from './live-output.ts'
 import { ownedWork } from './owned-work.ts'
 import * as queues from './queues.ts'
+import * as safeDefaults from './safe-defaults.ts'
 import type { Scenario } from './scenario.ts'
 import * as sessions from './sessions.ts'
 import * as state from './state.ts'
@@ -16,6 +17,7 @@ export type Scenarios = Readonly<Record<string, Scenario<unknown>>>
 /** These run on every engine. `contents.ts` has the coordination blocks. */
 export const scenarios: Scenarios = {
   ...queues,
+  ...safeDefaults,
   ...sessions,
   ...state,
   ...topics,
