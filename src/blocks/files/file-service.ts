@@ -71,6 +71,7 @@ import { counterOf } from './quotas.ts'
 import { decodeEntry } from './records.ts'
 import { pageOf } from './store-view.ts'
 import { countBelow } from './tree-walk.ts'
+import { makeSendable } from './sendable-body.ts'
 
 /** The engine guarantees that files need. */
 export const fileRequirements: Requirements = {
@@ -250,7 +251,9 @@ export class FileService extends Service {
    * ```
    */
   async stream(path: string, options: ReadFileOptions = {}): Promise<FileContent> {
-    return await this.#stream(path, options)
+    const content = await this.#stream(path, options)
+    makeSendable(content.body)
+    return content
   }
 
   /** Lists the file's blocks in order, with the machines that store them. Only a cluster reports machines. */

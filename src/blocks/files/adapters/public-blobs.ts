@@ -2,6 +2,7 @@ import { decorated } from '../../../core/base/decorated.ts'
 import type { BlobInfo, BlobList, Blobs, ListBlobsOptions } from '../../../core/contracts/blobs.ts'
 import { type Listing, pagedListing } from '../../../core/contracts/listing.ts'
 import { callOptions, callNames, type Setting } from '../../../core/contracts/call-options.ts'
+import { makeSendable } from '../sendable-body.ts'
 
 /** The result of `openBlobs`. */
 export interface OpenBlobs extends Blobs {
@@ -47,5 +48,10 @@ export function publicBlobs(setting: Setting, blobs: Blobs): OpenBlobs {
       (found) => found.blobs,
       ({ next }) => (next === undefined ? undefined : page({ ...options, after: next })),
     )
-  return decorated(blobs, { ...checked, list }) as OpenBlobs
+  const get: Blobs['get'] = async (key, options) => {
+    const content = await checked.get?.(key, options)
+    if (content !== undefined) makeSendable(content.body)
+    return content
+  }
+  return decorated(blobs, { ...checked, list, get }) as OpenBlobs
 }
