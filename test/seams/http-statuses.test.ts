@@ -1,5 +1,7 @@
 import { describe, expect, test, vi } from 'vitest'
 import { type Althing, open } from '../../src/blocks/althing.ts'
+import { reject } from '../../src/core/retries/retry-errors.ts'
+import { testWorkflow } from '../../src/testing/workflows/index.ts'
 
 const throwing = (fields: object) => () => Promise.reject(Object.assign(new Error('refused'), fields))
 const answering = (status: number) => () => new Response(null, { status })
@@ -72,3 +74,19 @@ test.each(['job', 'step'])('a %s that returns a 402 fails at once', async (name)
   await expect(runners[name]?.(althing, run)).rejects.toThrow('status 402')
   expect(run).toHaveBeenCalledOnce()
 })
+
+test.each([
+  ['that failed has nothing to undo', 503, 'rolled back'],
+  ['that succeeded is parked', 200, 'it is parked'],
+])('if its refund answers 404, a charge %s', (_, status, outcome) =>
+  testWorkflow(
+    async ({ althing }) => {
+      const order = althing.workflows.open('order', async (workflow) => {
+        await workflow.step('charge', answering(status), { attempts: 1, compensate: answering(404) })
+        throw reject('sold out')
+      })
+      await expect(order.run(null)).rejects.toThrow(outcome)
+    },
+    { compatibility: '0.5' },
+  ),
+)

@@ -29,6 +29,7 @@ import { traceWorkflow } from './workflow-trace.ts'
 import { originOf } from './step-tags.ts'
 import { asAttempt } from '../../core/retries/work-attempt.ts'
 import { unlessFailedResponse } from '../../core/retries/failed-response.ts'
+import { isResponse } from '../../core/base/any-realm.ts'
 
 export interface ActivityOptions extends AttemptLimits {
   /** Gets `data` if the activity is atomic. */
@@ -121,7 +122,7 @@ export class Activity {
         )
       if (isAtomic === true) return await this.#commitAtomically()
       const result = await this.#invoke((context) => run(context, undefined as never))
-      if (work.state === 'open') this.#succeed(unlessFailedResponse(this.#execution.setting, result))
+      if (work.state === 'open') this.#succeed(this.#accepted(result))
     } catch (error) {
       // Losing the job is no failure of the step.
       scheduler.throwIfOver()
@@ -129,6 +130,13 @@ export class Activity {
     } finally {
       lifecycle.endAttempt(this.#step, work, isRepeatable)
     }
+  }
+
+  /** The compensation of a step that never succeeded may find nothing to undo. */
+  #accepted(result: unknown): unknown {
+    const mayFindNothing = this.#work !== this.#step && this.#step.state !== 'done'
+    if (mayFindNothing && isResponse(result) && result.status === 404) return result
+    return unlessFailedResponse(this.#execution.setting, result)
   }
 
   #succeed(result: unknown): void {
