@@ -13,7 +13,7 @@ test.each(['/file', '/blob'])('Fastify sends the body of a %s', async (url) => {
   app.get('/file', async (_, reply) =>
     reply.type('application/pdf').send((await althing.files.stream('/a')).body),
   )
-  app.get('/blob', async () => (await blobs.get('a'))?.body)
+  app.get('/blob', async () => (await blobs.get('a')).body)
   expect((await app.inject({ url })).rawPayload.equals(bytes)).toBe(true)
   expect((await app.inject({ url, method: 'HEAD' })).statusCode).toBe(200)
 })

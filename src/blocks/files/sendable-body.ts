@@ -5,7 +5,12 @@
 export function makeSendable(body: AsyncIterable<Uint8Array>): void {
   if ('pipe' in body || 'getReader' in body) return
   Object.defineProperties(body, {
-    getReader: { value: () => ReadableStream.from(body).getReader() },
-    cancel: { value: () => ReadableStream.from(body).cancel() },
+    getReader: { value: () => webStreamOf(body).getReader() },
+    cancel: { value: () => webStreamOf(body).cancel() },
   })
+}
+
+function webStreamOf(body: AsyncIterable<Uint8Array>): ReadableStream<unknown> {
+  // Node.js has `from`, but the DOM's types lack it.
+  return Reflect.get(ReadableStream, 'from').call(ReadableStream, body)
 }

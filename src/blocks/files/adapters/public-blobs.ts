@@ -49,8 +49,8 @@ export function publicBlobs(setting: Setting, blobs: Blobs): OpenBlobs {
       ({ next }) => (next === undefined ? undefined : page({ ...options, after: next })),
     )
   const get: Blobs['get'] = async (key, options) => {
-    const content = await checked.get?.(key, options)
-    if (content !== undefined) makeSendable(content.body)
+    const content = await (checked.get as Blobs['get'])(key, options)
+    makeSendable(content.body)
     return content
   }
   return decorated(blobs, { ...checked, list, get }) as OpenBlobs
