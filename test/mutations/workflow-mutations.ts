@@ -208,7 +208,7 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'workflow-cancel-needs-a-heartbeat',
     file: 'blocks/workflows/activity.ts',
-    find: 'if (this.#execution.abortsOnCancel)',
+    find: 'if (abortsOnCancel)',
     replace: 'if (false)',
     source: 'a stop reaches a step that writes nothing',
     test: 'blocks/workflows/outcomes.test.ts',
