@@ -17,13 +17,16 @@ const alias = [
   { find: /^fast-check$/, replacement: fromRoot('./test/seeded-fast-check.ts') },
 ]
 
+/** Set by `test:block`. Vitest would spend seconds on the other projects, and on matching their files. */
+const only = process.env['ALTHING_TEST_PATH'] ?? ''
+
 type Project = TestProjectInlineConfiguration
 
 function ofBuild(name: Suite, options: Project['test'] = {}): Project {
   return {
     test: {
       name,
-      include: filesOf(name, level),
+      include: filesOf(name, level).filter((file) => file.startsWith(only)),
       environment: 'node',
       pool: 'forks',
       setupFiles: 'test/each-file.ts',
@@ -60,6 +63,6 @@ export default defineConfig({
       ofBuild('processes'),
       ofBuild('installed', { globalSetup: 'test/installed/pack-once.ts' }),
       ofBuild('browser'),
-    ],
+    ].filter(({ test }) => only === '' || test?.name === 'unit' || test?.name === 'unit-isolated'),
   },
 })

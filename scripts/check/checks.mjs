@@ -37,10 +37,11 @@ export const checks = [
 
 /** What runs in the browser has projects of its own. */
 async function checkTypes() {
-  const projects = ['.', 'console', 'apps/agora/page', 'site', 'site/client']
+  const projects = ['.', 'console', 'scripts/check/tsconfig.dom.json', 'site/client']
   const all = { code: 0, output: '' }
-  for (const project of projects) {
-    const { code, output } = await capture(process.execPath, [tsc, '--noEmit', '-p', project])
+  for (const [i, project] of projects.entries()) {
+    const cache = ['--incremental', '--tsBuildInfoFile', inTree(`.cache/types-${i}.tsbuildinfo`)]
+    const { code, output } = await capture(process.execPath, [tsc, '--noEmit', '-p', project, ...cache])
     all.output += output
     all.code ||= code
   }

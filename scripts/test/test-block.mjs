@@ -1,5 +1,6 @@
 // `npm run test:block -- BLOCK_OR_PATH [--watch]`: unit tests on the sources, without a build. Further arguments go to vitest.
 import { existsSync, readdirSync } from 'node:fs'
+import { relative, sep } from 'node:path'
 import { install } from '../prepare.mjs'
 import { show } from '../run.mjs'
 import { inTree } from '../tree.mjs'
@@ -14,6 +15,7 @@ if (name === '' || !existsSync(target)) {
   process.exit(2)
 }
 await install()
+process.env.ALTHING_TEST_PATH = relative(inTree(), target).replaceAll(sep, '/')
 const vitest = [inTree('node_modules/vitest/vitest.mjs'), rest.includes('--watch') ? 'watch' : 'run']
 process.exit(
   await show(process.execPath, [...vitest, '--project=unit', '--project=unit-isolated', target, ...rest]),
