@@ -4,9 +4,11 @@ import fc from 'fast-check'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { removeScratchFolders, scratchFolder } from '../../../test/processes/support/scratch-folder.ts'
 import { Althing, open } from '../../blocks/althing.ts'
+import { createNodeWorld } from '../../world/node-world.ts'
 import { dialOwner, listenAsOwner } from '../../world/owner-socket.ts'
 import { connectToOwner } from './owner-client.ts'
-import { encode, receiveItems } from './owner-protocol.ts'
+import { OwnerLink } from './owner-link.ts'
+import { encode, receiveItems, sendItems } from './owner-protocol.ts'
 
 afterAll(removeScratchFolders)
 
@@ -126,4 +128,25 @@ test('bad requests harm nothing, and a request of version 1 is still answered', 
   )
   const rangeOfA = Buffer.from('["list",[1,"store","range",["list",[{"key":"a"}]],{}]]')
   expect(await answerTo(folder, rangeOfA)).toMatchObject({ count: 1 })
+})
+
+test.each([
+  ['answers', {}, 'done'],
+  ['answers', { timeoutMs: 5_000 }, 'timeout'],
+  ['fails', {}, 'timeout'],
+])('behind a slow call that %s, a call with %j ends as %s', async (first, options, outcome) => {
+  const folder = scratchFolder('owner')
+  const world = createNodeWorld({ dataFolder: folder })
+  let nowMs = 0
+  const owner = await listenAsOwner(folder, (socket) => {
+    const isFirst = nowMs === 0
+    nowMs = 60_000
+    if (isFirst && first === 'fails') socket.close()
+    else setTimeout(() => void sendItems(socket, ['done']), 20)
+  })
+  onTestFinished(() => owner.close())
+  const clock = { ...world.clock, monotonicMs: () => nowMs }
+  const link = new OwnerLink({ ...world, clock }, folder, 'broadcast')
+  link.call('send', []).catch(() => {})
+  expect(await link.call('send', [], options).catch(({ code }) => code)).toBe(outcome)
 })

@@ -28,6 +28,7 @@ export class OwnerLink {
   readonly #closing = sharedAbortController()
   readonly #waiting: (() => void)[] = []
   #calls = 0
+  #answeredMs = -Infinity
   #dialing: Promise<unknown> = Promise.resolve()
 
   constructor(world: World, directory: string, target: Target) {
@@ -55,7 +56,7 @@ export class OwnerLink {
     }
   }
 
-  /** The timeout applies to the first item. */
+  /** The timeout applies to the first item. The default one excludes the wait behind calls that are answered. */
   stream<T>(
     method: string,
     args: readonly unknown[],
@@ -64,7 +65,10 @@ export class OwnerLink {
   ): AsyncGenerator<T, undefined> {
     const { timeoutMs = this.#target === 'blobs' ? blobLimits.timeoutMsDefault : 5_000 } = options
     const request = encode([ownerProtocol, this.#target, method, args, options])
-    const untilMs = this.#world.clock.monotonicMs() + timeoutMs + waitMsOf(args) + graceMs
+    const madeMs = this.#world.clock.monotonicMs()
+    const limitMs = timeoutMs + waitMsOf(args) + graceMs
+    const untilMs = (): number =>
+      (options.timeoutMs === undefined ? Math.max(madeMs, this.#answeredMs) : madeMs) + limitMs
     // Writing a blob takes as long as its size demands.
     const isTimed = body === undefined && method !== 'completeUpload'
     return this.#exchange(request, {
@@ -126,7 +130,7 @@ export class OwnerLink {
       fail(withEffect(signal?.aborted === true ? abortedError(signal) : closedError()))
     const expire = (): void => fail(withEffect(this.#error('timeout', 'did not answer in time')))
     const timer =
-      untilMs === undefined ? undefined : timers.after(Math.max(0, untilMs - clock.monotonicMs()), expire)
+      untilMs === undefined ? undefined : timers.after(Math.max(0, untilMs() - clock.monotonicMs()), expire)
     const signals = [signal, this.#closing.signal]
     for (const each of signals) each?.addEventListener('abort', abort)
     try {
@@ -143,6 +147,7 @@ export class OwnerLink {
       for await (const item of receiveItems(socket)) {
         if (failure !== undefined) throw failure
         timer?.cancel()
+        this.#answeredMs = clock.monotonicMs()
         yield item as T
       }
     } catch (error) {
@@ -173,7 +178,8 @@ interface Exchange {
   readonly signal: AbortSignal | undefined
   readonly body: Body | undefined
   readonly isRead: boolean
-  readonly untilMs: number | undefined
+  /** Asked when the call gets its turn. */
+  readonly untilMs: (() => number) | undefined
 }
 
 /** How long a read of a log may wait for records. */
