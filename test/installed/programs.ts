@@ -43,9 +43,9 @@ export const lockProgram = `import { open } from 'althing'
 async function main([url, how]) {
   const althing = await open(url)
   const name = 'report-' + process.pid
-  const lock = await althing.locks.acquire(name, { ttl: '2s' })
-  if (how === 'busy') Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 6_000)
-  if (how === 'waiting') await new Promise((resolve) => setTimeout(resolve, 6_000))
+  const lock = await althing.locks.acquire(name, { ttl: '4s' })
+  if (how === 'busy') Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 8_000)
+  if (how === 'waiting') await new Promise((resolve) => setTimeout(resolve, 8_000))
   const other = await althing.locks.tryAcquire(name)
   console.log(lock.lost.aborted || other !== null ? 'lost' : 'held')
   await althing.close()
