@@ -42,7 +42,7 @@ import type { RerunPlan } from '../workflows/rerun.ts'
 import { nameOfSegment } from '../../core/block/names.ts'
 import { keeps } from '../../core/contracts/compatibility.ts'
 import { didYouMean, noSuchName } from '../../core/contracts/no-such-name.ts'
-import { wasCancelled } from '../workflows/late-requests.ts'
+import { wasCancelled, wasRefused } from '../workflows/late-requests.ts'
 import { hasFailedParent } from '../workflows/resume.ts'
 import { readHead } from '../workflows/run-endings.ts'
 
@@ -210,6 +210,8 @@ const usedBy = {
   dryRun: ['resume', 'restart'],
 }
 const actsAtOnce = 16
+const refusedNote =
+  "Runs that the workflow's code rejected are left out. To resume them, filter by their error."
 
 // Those who drive the workflows decide whether the engine is good enough.
 const { read, change } = operationsOn(({ store, world }) => ({
@@ -432,12 +434,14 @@ export const operations = {
       const unknown = found.length === 0 ? await unknownName(store, query.name, call) : undefined
       if (unknown !== undefined && !keeps(world, 'unknown-names')) throw unknown
       const plans: RerunPlan[] = []
-      let changed = 0
+      let [changed, refused] = [0, 0]
       const act = async ({ name, id }: WorkflowStatus): Promise<void> => {
         try {
           // A cancellation is somebody's decision, which only a resume by id overrides.
           const record = kind === 'resume' && (await readHead(store, pathOf(name, id)))
           if (record && (await wasCancelled(store, record))) return
+          if (record && query.error === undefined && (await wasRefused(store, pathOf(name, id), record)))
+            return void refused++
           const done = await acts[kind](workflows.open(name), id, given, limitsOf(call))
           if (done) changed += 1
           if (dryRun && typeof done === 'object') plans.push(done)
@@ -454,7 +458,7 @@ export const operations = {
         failed,
         cursor,
         steps: dryRun ? stepCounts(plans) : undefined,
-        note: unknown?.message,
+        note: refused > 0 ? refusedNote : unknown?.message,
       }
     },
     remark: ({ note }) => (note === undefined ? '' : textLines([note])),

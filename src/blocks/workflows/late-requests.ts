@@ -4,6 +4,7 @@ import { putJson, readKeys, recordIn, writtenAt } from '../../core/block/key-ope
 import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
 import { isStoreFull } from '../../core/contracts/store-reserve.ts'
 import type { CallOptions, KeyValue, Operation, Store } from '../../core/contracts/store.ts'
+import { readSaga } from './history.ts'
 import { putMail } from './mailbox.ts'
 import type { SagaParts } from './saga-parts.ts'
 import {
@@ -98,6 +99,13 @@ export async function needsResume(store: Store, record: SagaRecord, options?: Ca
 /** It rolls back because of an error, and is then kept for a resume. */
 export function isFailure(record: SagaRecord): boolean {
   return awaitsRepair(record) && runOutcome(record).state === 'failed'
+}
+
+/** It failed by its code's decision, and not because a step ran out of attempts or a child failed. */
+export async function wasRefused(store: Store, path: string, head: SagaRecord): Promise<boolean> {
+  if (!isFailure(head) || head.hasExhaustedStep === true) return false
+  const { steps } = (await readSaga(store, path))?.history.record ?? head
+  return !steps.some(({ kind, state }) => kind === 'child' && state === 'failed')
 }
 
 async function writeAt(

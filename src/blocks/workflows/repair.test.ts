@@ -472,3 +472,26 @@ test("a test's clock skips the wait between two limited calls of a step", () =>
     const flow = althing.workflows.open('flow', (workflow) => workflow.step('both', () => call().then(call)))
     expect(await flow.run(null)).toBe(2)
   }))
+
+test('a bulk resume takes the runs that their code refused only if it names their error', () =>
+  simulate(async (app) => {
+    const service = new TransactionService({ ...app, world: { ...app.world, compatibility: '0.5' } })
+    const lookUp = (workflow: WorkflowContext) => new Outside().step(workflow, 'lookup')
+    const child = service.open('child', lookUp)
+    const flow = service.open('flow', async (workflow) => {
+      if (workflow.id === 'outage') await lookUp(workflow)
+      if (workflow.id === 'parent') await workflow.child('child', child, null)
+      if (workflow.id === 'step') await workflow.step('book', () => Promise.reject(reject('sold out')))
+      throw reject('sold out')
+    })
+    for (const id of ['outage', 'parent', 'step', 'code']) await flow.run(null, { id }).catch(() => {})
+    const all = { action: 'resume', state: 'aborted', name: 'flow', dryRun: true }
+    const bulk = (error?: string) =>
+      operations.bulk.run(app as unknown as Desk, { ...all, error } as never, {})
+    expect(await bulk()).toMatchObject({
+      changed: 2,
+      unchanged: 2,
+      note: expect.stringContaining('left out'),
+    })
+    expect(await bulk('sold out')).toMatchObject({ changed: 2, note: undefined })
+  }))

@@ -79,6 +79,7 @@ export async function applyToAll(
   const undecided = new Set<string>()
   let pagesLeft = asked.dryRun ? previewPagesMax : Infinity
   let cursor: string | undefined
+  let note: string | undefined
   do {
     const page = await blocks.transactions.bulk({ ...query, ...asked, cursor, limit: 100 })
     sum.changed += page.changed
@@ -90,8 +91,10 @@ export async function applyToAll(
       const before = steps.get(name) ?? { repeats: 0, keeps: 0 }
       steps.set(name, { name, repeats: before.repeats + repeats, keeps: before.keeps + keeps })
     }
+    note ??= page.note
     cursor = page.cursor
   } while (cursor !== undefined && --pagesLeft > 0)
+  sum.error ||= note ?? ''
   return {
     sum,
     undecided: [...undecided],
