@@ -44,6 +44,6 @@ orders.process(({ data, fence }) => althing.store.put(`receipts/${data.id}`, dat
 })
 await althing.cron.schedule({ name: 'report', schedule: '@daily', run: () => console.log('a new day') })
 
-shutdown({ althing, servers: [app.server], close: [app] })
+shutdown({ althing, app })
 await app.listen({ port, host: '127.0.0.1' })
 await althing.discovery.register({ service: 'shop', address: `127.0.0.1:${port}` })

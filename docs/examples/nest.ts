@@ -74,6 +74,6 @@ class App {}
 
 const app = await NestFactory.create(App)
 const althing = app.get(Althing)
-shutdown({ althing, servers: [app.getHttpServer()], close: [app] })
+shutdown({ althing, app })
 await app.listen(port, '127.0.0.1')
 await althing.discovery.register({ service: 'shop', address: `127.0.0.1:${port}` })

@@ -27,5 +27,5 @@ app.get<{ Params: { item: string } }>('/sales/:item', async ({ params: { item } 
 const url = await app.listen({ port, host })
 shop.startWorker()
 // On SIGTERM or Ctrl-C: finishes requests and jobs, then closes Althing.
-shutdown({ althing, servers: [app.server], close: [app] })
+shutdown({ althing, app })
 console.log(`Listening on ${url}`)

@@ -21,5 +21,5 @@ const app = await NestFactory.create(AppModule, { logger: ['fatal', 'error', 'wa
 await app.listen(port, host)
 app.get(Shop).startWorker()
 // On SIGTERM or Ctrl-C: finishes requests and jobs, then closes Althing.
-shutdown({ althing, servers: [app.getHttpServer()], close: [app] })
+shutdown({ althing, app })
 console.log(`Listening on ${await app.getUrl()}`)

@@ -1,6 +1,6 @@
 import { fastify } from 'fastify'
 import { expect, onTestFinished, test } from 'vitest'
-import { open } from 'althing'
+import { open, shutdown } from 'althing'
 import { createHttpCache, createPlugin } from 'althing/fastify'
 import { createDeferred } from '../../core/base/deferred.ts'
 
@@ -38,4 +38,19 @@ test('the HTTP cache keeps the page, but not the fields that earlier hooks set f
     const answer = await fetch(url, { headers: user === null ? {} : { 'x-user': user } })
     expect([answer.headers.get('x-for'), await answer.json()]).toEqual([user, { made: 1 }])
   }
+})
+
+test('shutdown finishes the requests of an app, and closes the app first', async () => {
+  const althing = await open('memory:')
+  const app = fastify()
+  const order: string[] = []
+  const stop = shutdown({ althing, app, close: [() => order.push('pool')], signals: [] })
+  app.addHook('onClose', async () => void order.push('app'))
+  app.get('/', async () => {
+    void stop()
+    await expect.poll(() => app.server.listening).toBe(false)
+    return order.push('request')
+  })
+  expect(await (await fetch(await app.listen({ host: '127.0.0.1', port: 0 }))).text()).toBe('1')
+  expect([await stop(), order]).toEqual([{ problems: [] }, ['request', 'app', 'pool']])
 })

@@ -255,6 +255,7 @@ test('stop() removes its listeners for signals', async () => {
 test.each([
   [{ althing: undefined }, /althing/],
   [{ servers: [express()] }, /servers\[0\].*app\.listen/],
+  [{ app: express() }, /app.*pass `servers`/],
   [{ servers: createServer() }, /servers.*an array/],
   [{ close: [undefined] }, /close\[0\]/],
   [{ delay: '30s' }, /delay.*shorter than grace/],

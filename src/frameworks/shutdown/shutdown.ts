@@ -8,6 +8,9 @@ import type { Althing } from '../../blocks/althing.ts'
 import { type HttpServer, ServerDrain } from './server-drain.ts'
 import { type ShutdownReport, ShutdownSteps, type Step } from './shutdown-steps.ts'
 
+/** A Fastify or NestJS application. */
+type WebApp = { close(): unknown } & ({ readonly server: HttpServer } | { getHttpServer(): unknown })
+
 /** Options for {@link shutdown}. */
 export interface ShutdownOptions {
   /**
@@ -17,6 +20,8 @@ export interface ShutdownOptions {
   readonly althing: Althing
   /** The `node:http`, `node:https` or `node:http2` servers to drain on shutdown. Default: none. */
   readonly servers?: readonly HttpServer[]
+  /** A Fastify or NestJS application. Its server is drained, and it closes before the `close` steps. */
+  readonly app?: WebApp
   /** Your own background work to drain. It is drained after the requests, together with the jobs. */
   readonly drain?: readonly ({ drain(): unknown } | (() => unknown))[]
   /**
@@ -60,8 +65,8 @@ const exitMs = 1_000
  * ```
  */
 export function shutdown(options: ShutdownOptions): Stop {
-  assertKnownOptions(options, ['althing', 'servers', 'drain', 'close', 'delay', 'grace', 'signals'])
-  const { althing, delay = 0, grace = '25s' } = options
+  assertKnownOptions(options, ['althing', 'app', 'servers', 'drain', 'close', 'delay', 'grace', 'signals'])
+  const { althing, app, delay = 0, grace = '25s' } = options
   if (typeof althing?.drain !== 'function')
     throw invalidArgument('althing', althing, 'the result of `open()`')
   const delayMs = durationArgument('delay', delay)
@@ -69,8 +74,12 @@ export function shutdown(options: ShutdownOptions): Stop {
   if (delayMs >= graceMs) throw invalidArgument('delay', delay, `shorter than grace (${graceMs} ms)`)
   const signals = signalsOf(options)
   const drain = stepsOf('drain', options.drain)
-  const close = stepsOf('close', options.close)
-  const servers = serversOf(options).map((server) => new ServerDrain(server, althing.world))
+  const close = [...stepsOf('close', options.close)]
+  if (app !== undefined && !options.close?.includes(app))
+    close.unshift({ name: 'app', run: () => app.close() })
+  const servers = [...new Set([...serverOfApp(app), ...serversOf(options)])].map(
+    (server) => new ServerDrain(server, althing.world),
+  )
   const steps = new ShutdownSteps({ althing, servers, drain, close, delayMs, graceMs })
 
   const { clock, logger } = althing.world
@@ -114,6 +123,18 @@ function serversOf({ servers }: ShutdownOptions): readonly HttpServer[] {
     if (server instanceof Server) return server
     throw invalidArgument(`servers[${at}]`, typeof server, allowed)
   })
+}
+
+function serverOfApp(app: WebApp | undefined): readonly HttpServer[] {
+  if (app === undefined) return []
+  const given: { close?: unknown; server?: unknown; getHttpServer?(): unknown } = Object(app)
+  const server = given.getHttpServer?.() ?? given.server
+  if (server instanceof Server && typeof given.close === 'function') return [server as HttpServer]
+  throw invalidArgument(
+    'app',
+    typeof app,
+    'a Fastify or NestJS application; for Express and Hono, pass `servers`',
+  )
 }
 
 function stepsOf(method: 'drain' | 'close', given: readonly object[] | undefined): readonly Step[] {
