@@ -7,7 +7,7 @@ await files.mkdir('/reports')
 await files.setQuota('/reports', { bytes: '1GiB', names: 1000 })
 
 // Build a directory aside, then publish it in one step.
-await files.write('/drafts/may/sales.csv', 'tea,4\n', { parents: true })
+await files.write('/drafts/may/sales.csv', 'tea,4\n')
 await files.append('/drafts/may/sales.csv', 'rice,9\n')
 await files.rename('/drafts/may', '/reports/may')
 console.log(await files.readText('/reports/may/sales.csv', { offset: 6, length: 4 }))

@@ -1,5 +1,6 @@
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { checkOptionNames, newOption } from '../../core/contracts/call-options.ts'
 import { keeps } from '../../core/contracts/compatibility.ts'
+import { copyValue } from '../../core/base/copy-value.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
@@ -29,6 +30,7 @@ const withoutDefault = [
   'memory',
   'maxLoads',
   'loadWait',
+  'copyValues',
 ]
 const tagsMax = 16
 
@@ -47,6 +49,8 @@ export interface CacheSettings<Value> {
   readonly loadWaitMs?: number
   readonly maxStaleMs: number
   readonly maxLoads?: number | undefined
+  /** Applies to each value that passes between the user's code and the local level. */
+  readonly copy: <Each>(value: Each) => Each
 }
 
 /** Throws `invalid-argument`. */
@@ -58,7 +62,10 @@ export function cacheSettings<Value>(world: World, options: CacheOptions<Value>)
     throw invalidArgument('jitter', given.jitter, 'a number from 0 to 1')
   for (const [field, value] of Object.entries({ load, save, mayExist }))
     if (value !== undefined && typeof value !== 'function') throw invalidArgument(field, value, 'a function')
+  const copyValues = newOption(world, 'copyValues', options.copyValues) ?? !keeps(world, 'cache-copies')
+  if (typeof copyValues !== 'boolean') throw invalidArgument('copyValues', copyValues, 'true or false')
   return {
+    copy: copyValues ? copyValue : (value) => value,
     load,
     save,
     mayExist,

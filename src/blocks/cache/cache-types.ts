@@ -101,6 +101,11 @@ export interface CacheOptions<Value> {
   readonly maxStale?: Duration
   /** Limits for the in-process level, or `false` to disable it. */
   readonly memory?: MemoryOptions<Value> | false
+  /**
+   * With `compatibility: '0.5'`, each caller gets its own copy of a value. `false` shares one object instead,
+   * which is faster for large values that nobody mutates.
+   */
+  readonly copyValues?: boolean
 }
 
 export interface GetOptions {
@@ -161,8 +166,8 @@ export interface CacheStatistics {
 }
 
 /**
- * A cache shared by all processes that open the same name. Do not mutate the values that it returns: other
- * callers may get the same object.
+ * A cache shared by all processes that open the same name. With `compatibility: '0.5'`, each caller gets its
+ * own copy of a value. Otherwise callers share one object, and must not mutate it.
  */
 export interface Cache<Value> extends AsyncDisposable {
   /** The cache's name. */

@@ -285,7 +285,7 @@ export class Flight<Value> {
       if (spared !== undefined) return spared
       throw error
     }
-    value = asStored(value, dialectFor(world))
+    value = this.#parts.settings.copy(asStored(value, dialectFor(world)))
     await this.#keep(value, keep, claim, startedMs)
     return { value, from: 'load' }
   }

@@ -89,9 +89,9 @@ export class TwoLevelCache<Value> implements Cache<Value> {
 
   async get(key: string, options: GetOptions = {}): Promise<Value | undefined> {
     checkOptionNames(this.#parts.world, options, getOptionNames)
-    const { load } = this.#settings
+    const { load, copy } = this.#settings
     const entry = this.#hit(key, load, options)
-    return entry === undefined ? await this.#fetched(key, load, options) : entry.value
+    return entry === undefined ? await this.#fetched(key, load, options) : copy(entry.value)
   }
 
   async getOrLoad<Loaded extends Value | undefined>(
@@ -101,7 +101,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
   ): Promise<Value | Loaded> {
     checkOptionNames(this.#parts.world, options, setOptionNames)
     const entry = this.#hit(key, load, options)
-    if (entry !== undefined) return entry.value as Value | Loaded
+    if (entry !== undefined) return this.#settings.copy(entry.value) as Value | Loaded
     warnOfUnknownOptions(options, setOptionNames)
     if (typeof load !== 'function') throw invalidArgument('load', load, 'a function')
     return (await this.#fetched(key, load, options)) as Value | Loaded
@@ -243,7 +243,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     this.#counts[fetched.from === 'shared' ? 'sharedHits' : 'misses']++
     if (fetched.isStale === true) this.#counts.staleHits++
     if (fetched.isDue === true && !this.#isClosed) this.#flights.refresh(key, load, options)
-    return fetched.value
+    return this.#settings.copy(fetched.value)
   }
 
   #outdate(key: string, revision: number): void {

@@ -10,6 +10,7 @@ import type { Duration } from '../../core/base/duration.ts'
 import { checkConditions, spanOf } from '../../core/contracts/blob-arguments.ts'
 import type { BlobLocation, Blobs } from '../../core/contracts/blobs.ts'
 import { byteCount, type ByteSize } from '../../core/contracts/byte-size.ts'
+import { keeps } from '../../core/contracts/compatibility.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument, isAlthingError, refusal, ifError } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
@@ -185,12 +186,12 @@ export class FileService extends Service {
   async openWriter(path: string, options: OpenWriterOptions = {}): Promise<FileWriter> {
     const names = parseInnerPath('path', path)
     checkOptions(options, ['ttl', 'waitTimeout'], ['parents'])
-    const { waitTimeout, parents } = options
+    const { waitTimeout, parents = !keeps(this.world, 'file-parents') } = options
     const ttl = leaseTtlMs('ttl', options.ttl ?? this.#ttlMs)
     if (waitTimeout !== undefined) durationArgument('waitTimeout', waitTimeout)
     return await this.#change(options, async (signal) => {
       const { blobs, prefix } = await this.#space.bucket().catch(unchanged)
-      const find = (draft: Draft) => placeOf(draft, names, parents === true ? this.#stamps : undefined).key
+      const find = (draft: Draft) => placeOf(draft, names, parents ? this.#stamps : undefined).key
       const key = await this.#committer.submit({ change: find }, signal)
       const name = prefix + createHash('sha256').update(key, 'latin1').digest('hex').slice(0, 32)
       const lock = await this.#locks.acquire(name, { ttl, waitTimeout, signal, note: path.slice(0, 512) })
@@ -442,7 +443,7 @@ export class FileService extends Service {
     checkData(data)
     checkOptions(options, ['ifMatch', 'ifAbsent'], ['parents'])
     checkConditions(options)
-    const { parents, ifMatch, ifAbsent } = options
+    const { parents = !keeps(this.world, 'file-parents'), ifMatch, ifAbsent } = options
     const write = { path: names, isAppend, parents, ifMatch, ifAbsent }
     return await this.#change(options, (signal) => this.#writes.write(write, data, signal))
   }

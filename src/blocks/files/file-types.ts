@@ -45,7 +45,10 @@ export type EntryInfo = FileInfo | DirectoryInfo
 
 /** Options for `files.mkdir`. */
 export interface MakeDirectoryOptions extends FileCallOptions {
-  /** Creates missing parent directories, and lets `mkdir` accept an existing directory. Default: `false`. */
+  /**
+   * Creates missing parent directories, and lets `mkdir` accept an existing directory. Default: `true` for
+   * writes under `compatibility: '0.5'`, and otherwise `false`.
+   */
   readonly parents?: boolean
 }
 

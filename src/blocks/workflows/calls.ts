@@ -4,7 +4,8 @@ import { reject } from '../../core/retries/retry-errors.ts'
 import type { Undo } from './compensations.ts'
 import type { Execution } from './execution.ts'
 import type { StepTraits } from './lifecycle.ts'
-import type { StepRecord } from './saga-record.ts'
+import { type Interest, interestIn, trackInterest } from './promise-interest.ts'
+import { sagaKeeps, type StepRecord } from './saga-record.ts'
 import { valueIn } from './values.ts'
 import { revivedError } from './stored-error.ts'
 import { markFailure, tolerateFailures } from './unawaited-failures.ts'
@@ -17,6 +18,7 @@ export interface Call {
   stop?: (() => void) | undefined
   /** Gives the function the outcome of the step, which is done or has failed. Only the first call counts. */
   finish(this: void): void
+  interest(this: void): Interest
 }
 
 export interface CallPlan {
@@ -89,6 +91,7 @@ export class Calls {
     const { promise } = pending.outcome
     // The function may await another step first.
     promise.catch(() => {})
+    if (!sagaKeeps(this.#execution.record, 'race-losers')) void trackInterest(promise)
     this.#pending.set(promise, pending)
     if (original !== undefined) original.renewal = pending
     const known = journal.history.get(name)
@@ -196,7 +199,7 @@ export class Calls {
       if (!isFinished) this.#deliver(pending, step, true)
       isFinished = true
     }
-    pending.call = { step, finish }
+    pending.call = { step, finish, interest: () => interestIn(pending.outcome.promise) }
     pending.step = step
     if (known === undefined) this.#reach(plan, step)
     if (!goesOn) void scheduler.halt()

@@ -1,7 +1,16 @@
 import type { Execution } from './execution.ts'
 import { type Mail, mailRange } from './mailbox.ts'
+import type { Interest } from './promise-interest.ts'
 
-type Waiter = (mail: Mail) => void
+interface Wait {
+  readonly dueMs?: number | undefined
+  onDue?(this: void): void
+  interest?(this: void): Interest
+}
+
+interface Waiter extends Wait {
+  onMail(this: void, mail: Mail): void
+}
 
 /** The branches of a saga that wait for a signal or for a child. */
 export class MailWaits {
@@ -19,16 +28,20 @@ export class MailWaits {
       if (child && child.state !== 'ended') this.expected.add(child.mail)
   }
 
-  /** Calls one of the two, unless the returned function is called first. */
-  wait(topic: string, onMail: Waiter, dueMs?: number, onDue?: () => void): () => void {
+  /** Calls `onMail` or `onDue`, unless the returned function is called first. */
+  wait(topic: string, onMail: Waiter['onMail'], { dueMs, onDue, interest }: Wait = {}): () => void {
     const waiters = this.#waiters.get(topic) ?? new Set()
     const end = (): void => {
       endTimer()
       if (waiters.delete(waiter) && waiters.size === 0) this.#waiters.delete(topic)
     }
-    const waiter: Waiter = (mail) => {
-      end()
-      onMail(mail)
+    const waiter: Waiter = {
+      dueMs,
+      interest,
+      onMail: (mail) => {
+        end()
+        onMail(mail)
+      },
     }
     const endTimer = this.#execution.scheduler.wait(dueMs, () => {
       end()
@@ -54,14 +67,14 @@ export class MailWaits {
     const { mailbox } = this.#execution.journal
     if (this.#waiters.size === 0) return 'none'
     for (const [id, mail] of mailbox) {
-      const [waiter] = this.#waiters.get(mail.signal === undefined ? id : `signal ${mail.signal}`) ?? []
+      const waiter = this.#waiterFor(mail.signal === undefined ? id : `signal ${mail.signal}`)
       if (waiter === undefined && (mail.signal !== undefined || this.expected.has(id))) continue
       if (mailbox.isFull) {
         void this.#execution.scheduler.save()
         return 'wait'
       }
       mailbox.take(id, mail)
-      waiter?.(mail)
+      waiter?.onMail(mail)
       return 'taken'
     }
     if (!this.#isStale && !this.#isReading) return 'none'
@@ -73,6 +86,18 @@ export class MailWaits {
     const { attempts, journal } = this.#execution
     if (this.#waiters.size > 0 && attempts.size > 0)
       this.#execution.watch(mailRange(journal.path), () => this.refresh())
+  }
+
+  /** The oldest that is wanted. A race's loser gets mail only for its callbacks, or instead of a timeout. */
+  #waiterFor(topic: string): Waiter | undefined {
+    let loser: Waiter | undefined
+    for (const waiter of this.#waiters.get(topic) ?? []) {
+      const interest = waiter.interest?.() ?? 'wanted'
+      if (interest === 'wanted') return waiter
+      const isDue = (waiter.dueMs ?? Infinity) <= this.#execution.world.clock.wallMs()
+      if (interest === 'callbacks' || isDue) loser ??= waiter
+    }
+    return loser
   }
 
   async #read(): Promise<void> {

@@ -177,17 +177,18 @@ export class SagaContext implements WorkflowContext {
       kind: 'wait',
       present,
       begin: (call) => {
-        const { step } = call
+        const { step, interest } = call
         lifecycle.startTimer(step, forMs)
         const onSignal = ({ value = '' }): void => {
           this.#execution.complete(step, value)
           call.finish()
         }
-        call.stop = mail.wait(`signal ${signal}`, onSignal, step.dueMs, () => {
+        const onDue = (): void => {
           journal.timeouts.push(signal)
           lifecycle.fail(step, { error: 'no signal came in time' })
           call.finish()
-        })
+        }
+        call.stop = mail.wait(`signal ${signal}`, onSignal, { dueMs: step.dueMs, onDue, interest })
       },
     })
   }

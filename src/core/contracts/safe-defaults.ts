@@ -219,6 +219,21 @@ export const safeDefaults = {
     '0.4': "A cancelled job's id stays taken for ten minutes after its `add`.",
     '0.5': '`add` replaces a cancelled job that has the same id.',
   },
+  'race-losers': {
+    blocks: ['workflows'],
+    '0.4': 'A `waitFor` that has lost a `Promise.race` takes the next signal.',
+    '0.5': 'A `waitFor` that has lost a `Promise.race` leaves the signal to the next wait.',
+  },
+  'cache-copies': {
+    blocks: ['caches'],
+    '0.4': "Callers share a cached object, so one caller's change reaches the others.",
+    '0.5': 'Each caller gets its own copy of a cached value.',
+  },
+  'file-parents': {
+    blocks: ['files'],
+    '0.4': 'Writing a file fails if its directory is missing, unless you set `parents`.',
+    '0.5': 'Writing a file creates its missing directories.',
+  },
   'task-backoff': {
     blocks: ['compute'],
     '0.4': 'A task obeys `retryAfter` only if you set `backoff`.',

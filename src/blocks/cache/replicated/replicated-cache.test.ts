@@ -28,6 +28,15 @@ describe('a replicated cache', () => {
     return cache
   }
 
+  test('gives each reader its own copy under 0.5', async () => {
+    const parts = { world: { ...world, compatibility: '0.5' as const }, members: await member('a') }
+    const cache = await openReplicatedCache<string[]>(parts, { name: 'carts' })
+    open.push(cache)
+    cache.set('ada', ['tea'])
+    cache.get('ada')?.pop()
+    expect(cache.get('ada')).toEqual(['tea'])
+  })
+
   async function pair<V>(options: Partial<ReplicatedCacheOptions<V>> = {}) {
     const first = await member('a')
     const second = await member('b', [first])

@@ -11,6 +11,8 @@ import { callListener, logUserError } from '../../../core/contracts/log-user-err
 import { valueJson, dialectFor } from '../../../core/contracts/values.ts'
 import { abortedError, settledWithin, untilAborted } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import { copyValue } from '../../../core/base/copy-value.ts'
+import { keeps } from '../../../core/contracts/compatibility.ts'
 import type { Connection, Timer, World } from '../../../core/contracts/world.ts'
 import { keySegment, randomId } from '../../../core/block/names.ts'
 import { defaultPeerAddress, loopbackAddress } from '../../../core/peers/peer-address.ts'
@@ -148,6 +150,7 @@ export async function openReplicatedCache<V>(
  */
 export class ReplicatedCache<V, Read = V> {
   readonly #world: ReplicatedCacheDependencies['world']
+  readonly #sharesValues: boolean
   readonly #members: Membership
   readonly #options: ReplicatedCacheOptions<V>
   readonly #tag: string
@@ -176,6 +179,7 @@ export class ReplicatedCache<V, Read = V> {
   constructor({ world, members }: ReplicatedCacheDependencies, given: ReplicatedCacheOptions<V>) {
     const options = resolveAliases(given, { maxEntries: 'entriesMax', maxBytes: 'bytesMax' })
     checkOptionNames(world, options, optionNames)
+    this.#sharesValues = keeps(world, 'cache-copies')
     const { name, resolve = 'last-writer', listen = loopbackAddress, secret } = options
     if (typeof resolve !== 'function' && resolve !== 'last-writer' && resolve !== 'siblings')
       throw invalidArgument(
@@ -241,13 +245,13 @@ export class ReplicatedCache<V, Read = V> {
     return { entries: size, bytes, members: this.#links.dialled.length, conflicts, lost, ...left }
   }
 
-  /** Returns this member's value, which is never older than one it returned before. Do not mutate it. */
+  /** Returns this member's value, which is never older than one it returned before. Mutate it only under `compatibility: '0.5'`, which returns a copy. */
   get(key: string): Read | undefined {
     this.#assertOpen()
     const held = this.#replica.get(key)
     if (held === undefined) return undefined
     held.view ??= { value: this.#resolved(held.entry.versions) }
-    return held.view.value as Read | undefined
+    return (this.#sharesValues ? held.view.value : copyValue(held.view.value)) as Read | undefined
   }
 
   /**

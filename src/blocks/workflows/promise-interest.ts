@@ -1,0 +1,70 @@
+// Finds out whether a workflow still wants a promise's value, or has left it behind in a `Promise.race`.
+// ECMAScript makes that observable: `await` reads the promise's `constructor`, while `Promise.race` reads it and then
+// calls `then` with the race's own resolvers. Tracking adds no microtask, so it cannot change a replay.
+
+/** `callbacks`: it has lost its races, but functions given to `then` would still run. */
+export type Interest = 'wanted' | 'callbacks' | 'none'
+
+type Callback = ((value: unknown) => unknown) | null | undefined
+
+interface Uses {
+  /** Reads of `constructor` that no combinator has accounted for. */
+  awaits: number
+  readonly races: (readonly [resolve: object, reject: object])[]
+  readonly derived: Promise<unknown>[]
+}
+
+const usesOf = new WeakMap<object, Uses>()
+const calledResolvers = new WeakSet<object>()
+
+const trackedPrototype = {
+  __proto__: Promise.prototype,
+
+  get constructor(): PromiseConstructor {
+    const uses = usesOf.get(this)
+    if (uses !== undefined) uses.awaits += 1
+    return Promise
+  },
+
+  // oxlint-disable-next-line unicorn/no-thenable -- This is the prototype of real promises.
+  then(this: Promise<unknown>, onValue: Callback, onError: Callback): Promise<unknown> {
+    const uses = usesOf.get(this) as Uses
+    const { awaits } = uses
+    const isRace = isResolver(onValue) && isResolver(onError)
+    const next = isRace
+      ? Promise.prototype.then.call(this, noting(onValue), noting(onError))
+      : Promise.prototype.then.call(this, onValue, onError)
+    uses.awaits = isRace ? Math.max(0, awaits - 1) : awaits
+    if (isRace) uses.races.push([onValue, onError])
+    else uses.derived.push(trackInterest(next))
+    return next
+  },
+}
+
+export function trackInterest<Value>(promise: Promise<Value>): Promise<Value> {
+  usesOf.set(promise, { awaits: 0, races: [], derived: [] })
+  return Object.setPrototypeOf(promise, trackedPrototype)
+}
+
+/** In doubt, it is `wanted`: so is a promise that is untracked, unused so far, or awaited by an async function. */
+export function interestIn(promise: Promise<unknown>): Interest {
+  const { awaits = 0, races = [], derived = [] } = usesOf.get(promise) ?? {}
+  const hasLost =
+    awaits === 0 &&
+    races.length + derived.length > 0 &&
+    races.every((resolvers) => resolvers.some((each) => calledResolvers.has(each))) &&
+    derived.every((each) => interestIn(each) !== 'wanted')
+  if (!hasLost) return 'wanted'
+  return derived.length > 0 ? 'callbacks' : 'none'
+}
+
+function isResolver(callback: Callback): callback is NonNullable<Callback> {
+  return typeof callback === 'function' && callback.name === '' && String(callback).includes('[native code]')
+}
+
+function noting(resolver: NonNullable<Callback>): NonNullable<Callback> {
+  return (value) => {
+    calledResolvers.add(resolver)
+    return resolver(value)
+  }
+}
