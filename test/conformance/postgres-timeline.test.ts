@@ -131,6 +131,16 @@ describe.skipIf((postgresUnavailable() ?? bouncerUnavailable()) !== undefined)('
     for (const step of undo.toReversed()) await step()
   })
 
+  test('has left a record of its lost revisions that later versions must read', async () => {
+    const store = await openPostgresStore(world, { url: standby.url, schema: 'stored' })
+    undo.push(() => store.close())
+    await standby.query(
+      `update stored.sessions set reply = reply || '{"lost": "[5,9)"}' where used_at = 'infinity'`,
+    )
+    const answers = await Promise.all([4, 5, 8, 9].map(async (each) => await store.control?.hasLost?.(each)))
+    expect(answers).toEqual([false, true, true, false])
+  })
+
   test('weakens the declared guarantees, with a warning and with advice from the doctor', () => {
     for (const { store } of scenes)
       expect(store.capabilities).toMatchObject({ linearizable: false, leaseSurvivesFailover: false })
