@@ -80,6 +80,12 @@ const setups: readonly Amendment[] = [
   ],
   // A producer reads in the background after half a second, which a slow machine counted as writes.
   ['bus/exchange.test.ts', 'writes++', "if (request.then?.some(({ op }) => op !== 'range')) writes++"],
+  // A replaced writer may know of it before its next write. Release 0.4 has this correction of the test.
+  [
+    '.ts',
+    "old.output.write('late')\n      await expect(old.output.flush())",
+    "await expect((async () => (old.output.write('late'), old.output.flush()))())",
+  ],
   // Tests compare the reported version with this constant.
   ['core/base/version.ts', 'version: string = ', `version: string = '${version}' // `],
   // Skips were reached through a private registry.
