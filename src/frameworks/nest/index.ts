@@ -16,16 +16,17 @@ export {
   type AlthingModuleAsyncOptions,
 } from './nest-module.ts'
 export type { AlthingModuleOptions } from './nest-root.ts'
-export { Cron, type CronOptions, Process } from './nest-workers.ts'
+export { Cron, type CronOptions, Process, WorkflowMethod } from './nest-workers.ts'
 export {
   Cached,
   currentLock,
   InjectCache,
   InjectQueue,
+  InjectWorkflow,
   Locked,
 } from './method-decorators.ts'
 export { Idempotent, RateLimit } from './route-decorators.ts'
-export { cacheToken, queueToken } from './tokens.ts'
+export { cacheToken, queueToken, workflowToken } from './tokens.ts'
 export type { LockRules } from '../locks/route-lock.ts'
 export type { MiddlewareOptions } from '../request-guard.ts'
 export type { RequestLimitRules } from '../request-limit.ts'

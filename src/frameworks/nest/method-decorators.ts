@@ -10,7 +10,7 @@ import type { Lock } from '../../blocks/locks/lock-types.ts'
 import { checkLockRules, type LockRules, RouteLock } from '../locks/route-lock.ts'
 import { metadata } from './metadata.ts'
 import type { NestRoot } from './nest-root.ts'
-import { cacheToken, queueToken, rootToken } from './tokens.ts'
+import { cacheToken, queueToken, rootToken, workflowToken } from './tokens.ts'
 
 /** A decorator for methods that return a promise. */
 export type AsyncMethodDecorator = <Method extends (...given: never[]) => Promise<unknown>>(
@@ -32,6 +32,11 @@ const locks = new AsyncLocalStorage<Lock>()
 /** Injects a queue of `AlthingModule.forFeature`. */
 export function InjectQueue(name: string): PropertyDecorator & ParameterDecorator {
   return Inject(queueToken(name))
+}
+
+/** Injects the handle of a workflow of `AlthingModule.forFeature`. */
+export function InjectWorkflow(name: string): PropertyDecorator & ParameterDecorator {
+  return Inject(workflowToken(name))
 }
 
 /** Injects a cache of `AlthingModule.forFeature`. */

@@ -25,14 +25,18 @@ import {
   Idempotent,
   InjectCache,
   InjectQueue,
+  InjectWorkflow,
   Locked,
   Process,
   queueToken,
   RateLimit,
+  WorkflowMethod,
 } from 'althing/nest'
+import type { Workflow, WorkflowContext } from 'althing/workflows'
 import { createDeferred } from '../../core/base/deferred.ts'
 
 let althing: Althing
+const later = () => new Promise((resolve) => setTimeout(resolve, 50))
 const quiet = { logger: false, abortOnError: false } as const
 
 beforeEach(async () => {
@@ -146,7 +150,6 @@ test.each(['shutdown', 'app.close()'])(
   async (way) => {
     const order: string[] = []
     const [began, ending] = [createDeferred<void>(), createDeferred<void>()]
-    const later = () => new Promise((resolve) => setTimeout(resolve, 50))
     @Injectable()
     class Mailer {
       @InjectQueue('mails') readonly mails!: Queue
@@ -297,4 +300,63 @@ test('shared limits are apart for classes of one name, and for two on one route'
   for (const path of ['staff', 'guests'])
     for (const status of [200, 200, 429])
       expect((await fetch(`${await app.getUrl()}/${path}`)).status).toBe(status)
+})
+
+describe('@WorkflowMethod', () => {
+  const features = () => AlthingModule.forFeature({ workflows: { order: { attempts: 1 } } })
+
+  @Injectable()
+  class Orders {
+    @InjectWorkflow('order') readonly orders!: Workflow<string, string>
+    state = 'starting'
+    calls = 0
+
+    async onModuleInit() {
+      await this.orders.start('tea', { id: 'early' })
+      await later()
+      this.state = 'ready'
+    }
+
+    @WorkflowMethod('order')
+    fulfil(workflow: WorkflowContext, item: string) {
+      return workflow.step('ship', () => {
+        this.calls += 1
+        if (item === 'none') throw new Error('sold out')
+        return `${item} ${this.state}`
+      })
+    }
+  }
+
+  const start = async (workers: boolean) => {
+    const imports = [AlthingModule.forRoot({ althing, workers }), features()]
+    return (await contextOf({ imports, providers: [Orders] })).app
+  }
+  const resultElsewhere = (id: string) => althing.workflows.open('order', async () => 'elsewhere').result(id)
+
+  test('runs from the end of initialization until the app closes, with the declared options', async () => {
+    const app = await start(true)
+    const service = app.get(Orders)
+    expect(await service.orders.result('early')).toBe('tea ready')
+    await expect(service.orders.run('none')).rejects.toThrow('sold out')
+    expect(service.calls).toBe(2)
+    await app.close()
+    await service.orders.start('rice', { id: 'late' })
+    expect(await resultElsewhere('late')).toBe('elsewhere')
+  })
+
+  test('only starts runs with workers: false', async () => {
+    await start(false)
+    expect(await resultElsewhere('early')).toBe('elsewhere')
+  })
+
+  test('needs a declared workflow, and a provider that is not request-scoped', async () => {
+    @Injectable({ scope: Scope.REQUEST })
+    class Scoped {
+      @WorkflowMethod('order')
+      async fulfil() {}
+    }
+    await expect(contextOf({ providers: [Scoped] })).rejects.toThrow("workflows: { 'order'")
+    const imports = [AlthingModule.forRoot({ althing }), features()]
+    await expect(contextOf({ imports, providers: [Scoped] })).rejects.toThrow('request-scoped')
+  })
 })

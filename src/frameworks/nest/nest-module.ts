@@ -3,11 +3,12 @@ import type { CacheOptions } from '../../blocks/cache/cache-types.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import type { QueueOptions } from '../../blocks/queues/queue.ts'
+import type { WorkflowOptions } from '../../blocks/workflows/workflow-options.ts'
 import { Althing } from '../../blocks/althing.ts'
 import { findCachedClashes } from './method-decorators.ts'
 import { type AlthingModuleOptions, NestRoot } from './nest-root.ts'
 import { NestWorkers, wrappersOf } from './nest-workers.ts'
-import { cacheToken, queueToken, rootToken } from './tokens.ts'
+import { cacheToken, queueToken, rootToken, workflowOptionsToken, workflowToken } from './tokens.ts'
 
 /** A NestJS `DynamicModule`. */
 export interface NestModule {
@@ -30,15 +31,16 @@ export interface AlthingModuleAsyncOptions {
   readonly useFactory: (...injected: never[]) => AlthingModuleOptions | Promise<AlthingModuleOptions>
 }
 
-/** Queues and caches by name, each with the options of its `open`. */
+/** Queues, caches and workflows by name, each with the options of its `open`. */
 export interface AlthingFeatures {
   readonly queues?: Readonly<Record<string, QueueOptions<unknown>>>
   readonly caches?: Readonly<Record<string, CacheOptions<unknown>>>
+  readonly workflows?: Readonly<Record<string, WorkflowOptions>>
 }
 
 type Provider = NestModule['providers'][number]
 
-/** Puts the middleware before all routes, lets every provider inject `Althing`, and runs the methods that have `@Process` or `@Cron`. */
+/** Puts the middleware before all routes, lets every provider inject `Althing`, and runs the methods that have `@Process`, `@Cron` or `@WorkflowMethod`. */
 // oxlint-disable-next-line no-extraneous-class -- the form that NestJS knows
 export class AlthingModule {
   /**
@@ -62,9 +64,9 @@ export class AlthingModule {
     return { ...rootModule(root), imports: [...imports] as never[] }
   }
 
-  /** Opens queues and caches for the whole app. Name each once. Throws `invalid-argument`. */
+  /** Opens queues, caches and workflows for the whole app. Name each once. Throws `invalid-argument`. */
   static forFeature(features: AlthingFeatures): NestModule {
-    assertKnownOptions(features, ['queues', 'caches'])
+    assertKnownOptions(features, ['queues', 'caches', 'workflows'])
     const providers = [
       ...entriesOf('queues', features.queues).map(([name, options]) =>
         feature(queueToken(name), (althing) => althing.queues.open(name, options)),
@@ -72,6 +74,10 @@ export class AlthingModule {
       ...entriesOf('caches', features.caches).map(([name, options]) =>
         feature(cacheToken(name), (althing) => althing.caches.open(name, options)),
       ),
+      ...entriesOf('workflows', features.workflows).flatMap(([name, options]) => [
+        feature(workflowToken(name), (althing) => althing.workflows.open(name, undefined, options)),
+        provider(workflowOptionsToken(name), [], () => options),
+      ]),
     ]
     return { module: AlthingModule, global: true, providers, exports: providers as never[] }
   }

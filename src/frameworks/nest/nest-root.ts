@@ -7,7 +7,7 @@ import { nodeMiddlewareOf } from '../node-middleware.ts'
 import { drainMs, middlewareOptionNames, type MiddlewareOptions, RequestGuard } from '../request-guard.ts'
 
 export interface AlthingModuleOptions extends MiddlewareOptions<IncomingMessage> {
-  /** Whether this instance runs `@Process` and `@Cron` methods. Default true. */
+  /** Whether this instance runs `@Process`, `@Cron` and `@WorkflowMethod` methods. Default true. */
   readonly workers?: boolean
 }
 

@@ -5,15 +5,17 @@ import { settledWithin } from '../../core/contracts/waiting.ts'
 import { cronDefinition } from '../../blocks/cron/cron-definition.ts'
 import type { ScheduleOptions } from '../../blocks/cron/cron-types.ts'
 import type { ProcessOptions, Queue } from '../../blocks/queues/queue.ts'
+import type { WorkflowOptions } from '../../blocks/workflows/workflow-options.ts'
 import type { Althing } from '../../blocks/althing.ts'
 import { metadata } from './metadata.ts'
-import { queueToken } from './tokens.ts'
+import { queueToken, workflowOptionsToken } from './tokens.ts'
 
 export type CronOptions = Omit<ScheduleOptions, 'run' | 'signal'>
 
 type Duty = { readonly method: string | symbol } & (
   | { readonly queue: string; readonly options: ProcessOptions }
   | { readonly cron: CronOptions }
+  | { readonly workflow: string }
 )
 
 /** Of `InstanceWrapper`. */
@@ -51,6 +53,14 @@ export function Process(queue: string, options: ProcessOptions = {}): MethodDeco
 export function Cron(options: CronOptions): MethodDecorator {
   cronDefinition({ ...options, run: () => {} })
   return (target, method) => addDuty(target, { method, cron: options })
+}
+
+/**
+ * Makes the method the function of a workflow declared with `AlthingModule.forFeature`. It gets the
+ * workflow's context and input.
+ */
+export function WorkflowMethod(workflow: string): MethodDecorator {
+  return (target, method) => addDuty(target, { method, workflow })
 }
 
 /** A subclass that decorates a method anew replaces the duties that it inherits for it. */
@@ -112,16 +122,35 @@ export class NestWorkers {
   }
 
   async #start(wrapper: Wrapper, duty: Duty): Promise<void> {
+    if ('workflow' in duty) return this.#startWorkflow(wrapper, duty.workflow, duty.method)
     const run = async (given: unknown): Promise<unknown> => {
       const instance = (await this.#instanceFor(wrapper, given)) as object
       return Reflect.apply(Reflect.get(instance, duty.method), instance, [given])
     }
     if ('queue' in duty) {
-      this.#running.push(this.#queue(duty.queue).process(run, duty.options))
+      const queue = this.#declared<Queue>(queueToken(duty.queue), 'Process', 'queue', duty.queue)
+      this.#running.push(queue.process(run, duty.options))
       return
     }
     const schedule = await this.#althing.cron.schedule({ ...duty.cron, run })
     this.#running.push({ drain: () => schedule.stop(), close() {} })
+  }
+
+  #startWorkflow(wrapper: Wrapper, name: string, method: Duty['method']): void {
+    const options = this.#declared<WorkflowOptions>(
+      workflowOptionsToken(name),
+      'WorkflowMethod',
+      'workflow',
+      name,
+    )
+    if (!wrapper.isDependencyTreeStatic())
+      throw refusal(
+        'invalid-argument',
+        `@WorkflowMethod('${name}') is in a request-scoped provider, which a replay cannot recreate: move it to a singleton`,
+      )
+    const instance = wrapper.instance as object
+    const handle = this.#althing.workflows.open(name, Reflect.get(instance, method).bind(instance), options)
+    this.#running.push({ drain: () => handle.close(), close() {} })
   }
 
   /** A request-scoped provider is made anew for each job or run, which is its `REQUEST`. */
@@ -132,13 +161,12 @@ export class NestWorkers {
     return this.#injector.resolve(wrapper.token as never, context, { strict: false })
   }
 
-  #queue(name: string): Queue {
-    const token = queueToken(name)
+  #declared<Value>(token: string, decorator: string, kind: string, name: string): Value {
     if ([...this.#modules.values()].some(({ providers }) => providers.has(token)))
-      return this.#injector.get(token as never, { strict: false }) as Queue
+      return this.#injector.get(token as never, { strict: false }) as Value
     throw refusal(
       'invalid-argument',
-      `@Process('${name}') needs its queue: import AlthingModule.forFeature({ queues: { '${name}': {} } })`,
+      `@${decorator}('${name}') needs its ${kind}: import AlthingModule.forFeature({ ${kind}s: { '${name}': {} } })`,
     )
   }
 }

@@ -10,3 +10,12 @@ export function queueToken(name: string): string {
 export function cacheToken(name: string): string {
   return `cache "${name}" of AlthingModule.forFeature()`
 }
+
+/** Returns a workflow's injection token, for `app.get` or for overriding it in tests. */
+export function workflowToken(name: string): string {
+  return `workflow "${name}" of AlthingModule.forFeature()`
+}
+
+export function workflowOptionsToken(name: string): string {
+  return `options of the ${workflowToken(name)}`
+}
