@@ -5,6 +5,9 @@ import type { PostgresStoreOptions } from '../postgres/options.ts'
 import type { RedisStoreOptions } from '../redis/options.ts'
 import { engineKindOf, type EngineOptions, quietWorld, simulatedPlaceOf, timeoutMsOf } from './open-engine.ts'
 
+/** These stand for a kind of engine, and must never be dialled. */
+export const ownClientUrls = { pool: 'postgres://own-pool', client: 'redis://own-client' }
+
 const poolNames = ['pool', 'schema', 'migrate', 'prepare'] as const
 const clientNames = [
   'client',
@@ -36,7 +39,7 @@ export function engineOf(
   const source = sourceOf(target)
   assertKnownOptions(source, 'pool' in source ? poolNames : clientNames)
   warnOfNoEffect(options, ['tls', 'user', 'password'], 'with your own pool or client')
-  const url = 'pool' in source ? 'postgres://own-pool' : 'redis://own-client'
+  const url = 'pool' in source ? ownClientUrls.pool : ownClientUrls.client
   const kind = engineKindOf(url)
   if (simulatedPlaceOf(options) !== undefined) return { kind, url }
   const open: EngineKind['open'] = async (_url, _options, adapters) => {

@@ -62,6 +62,7 @@ export interface CheckedOptions extends CheckedPollingOptions {
   readonly queuesBursts: boolean
   /** The pool is one smaller than `maxConnections`, and renewals have that connection. */
   readonly hasBudget: boolean
+  readonly sharesPool: boolean
 }
 
 const connectionsMin = 3
@@ -89,6 +90,7 @@ export function checkOptions(
     place: placeOf(options.schema ?? url?.schema ?? defaultSchema),
     source: sourceOf(options, url?.connectionStrings, { ...polling, max, isPooled }),
     hasBudget,
+    sharesPool: !keeps(world, 'connection-budget') && options.pool !== undefined,
     mayMigrate: options.migrate ?? true,
     usesNames: (options.prepare ?? true) && !isPooled,
     queuesBursts:

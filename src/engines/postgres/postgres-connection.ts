@@ -36,6 +36,8 @@ export interface PostgresConnectionOptions {
   readonly queuesBursts?: boolean
   /** The pool is small, so the listening connection runs statements while the others are in use. */
   readonly hasBudget?: boolean
+  /** It does so too while the application's transactions fill the pool, since they may be waiting for the store. */
+  readonly sharesPool?: boolean
   /** Ends the pool, where it is the store's own. */
   readonly release?: () => Promise<void>
 }
@@ -85,7 +87,8 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
   get isFull(): boolean {
     const { totalCount = 0, idleCount = 0, waitingCount = 0, options } = this.#options.pool
     const inUse = totalCount - idleCount - this.#kept.idleCount + waitingCount
-    return this.#options.hasBudget === true && inUse >= (options?.max ?? Infinity)
+    const { hasBudget, sharesPool } = this.#options
+    return (hasBudget === true || sharesPool === true) && inUse >= (options?.max ?? Infinity)
   }
 
   /** Takes a connection, and prefers a warm one to a new one. The caller releases it. */

@@ -3,9 +3,10 @@ import type { World } from '../../core/contracts/world.ts'
 import { declared } from '../../blocks/declared.ts'
 import type { ServerModule } from '../../blocks/late-parts.ts'
 import { engineKindOf } from '../../engines/open/open-engine.ts'
+import { ownClientUrls } from '../../engines/open/own-client.ts'
 import { type CheckServer, noStoreYet } from '../../engines/server-checks.ts'
 import { inMemoryOnly } from './examine-store.ts'
-import { type Finding, problem } from './finding.ts'
+import { type Finding, problem, unchecked } from './finding.ts'
 
 type ByScheme = Readonly<Record<string, (() => ServerModule) | undefined>>
 
@@ -24,6 +25,10 @@ export async function examineServer(
   examineStore: () => Promise<Finding[]>,
   { isThorough = false, isOpen = true } = {},
 ): Promise<Finding[]> {
+  if (Object.values(ownClientUrls).includes(url)) {
+    const settings = unchecked("the server's settings", "the store uses the application's own pool or client")
+    return [{ ...settings, advice: "run `althing doctor` with the server's URL" }, ...(await examineStore())]
+  }
   const [, paired] =
     Object.entries(declared('serverChecks')).find(([name]) => url.startsWith(`${name}:`)) ?? []
   const load = paired ?? storeChecks[engineKindOf(url).schemes[0]]
