@@ -49,7 +49,7 @@ export interface CacheSettings<Value> {
   readonly loadWaitMs?: number
   readonly maxStaleMs: number
   readonly maxLoads?: number | undefined
-  /** Applies to each value that passes between the user's code and the local level. */
+  /** Applies to each value that a caller gets. */
   readonly copy: <Each>(value: Each) => Each
 }
 

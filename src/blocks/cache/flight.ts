@@ -6,6 +6,7 @@ import { LazySignal } from '../../core/base/lazy-signal.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { isAbortOf, logUserError } from '../../core/contracts/log-user-error.ts'
+import { keeps } from '../../core/contracts/compatibility.ts'
 import { asStored, dialectFor } from '../../core/contracts/values.ts'
 import { settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -285,7 +286,7 @@ export class Flight<Value> {
       if (spared !== undefined) return spared
       throw error
     }
-    value = this.#parts.settings.copy(asStored(value, dialectFor(world)))
+    value = asStored(value, dialectFor(world), !keeps(world, 'cache-copies'))
     await this.#keep(value, keep, claim, startedMs)
     return { value, from: 'load' }
   }

@@ -45,3 +45,17 @@ test('a copy has the same JSON, and a circular value is left alone', () => {
   ring.push(ring, ring)
   expect(copyValue(ring)).toBe(ring)
 })
+
+test.each([
+  ['0.4', true],
+  ['0.5', false],
+] as const)('with %s, whether the loading process alone keeps a class is %s', (compatibility, isKept) =>
+  simulate(async (app) => {
+    class Menu {
+      cents = 100
+    }
+    const caches = new CacheService({ ...app, world: { ...app.world, compatibility } })
+    const menu = await caches.open('menus', { load: () => new Menu() }).get('a')
+    expect([menu instanceof Menu, menu?.cents]).toEqual([isKept, 100])
+  }),
+)
