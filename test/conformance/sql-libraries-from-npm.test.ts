@@ -16,6 +16,7 @@ const dependencies = {
   '@prisma/client': '7.0.1',
   '@prisma/adapter-pg': '7.0.1',
   sequelize: '6.37.7',
+  typeorm: '0.3.31',
 }
 const schema = `generator client {
   provider = "prisma-client-js"
@@ -72,6 +73,18 @@ const sequelize: Connect<SqlTransaction> = (url) => {
   }
 }
 
+const typeOrm: Connect<{ query(sql: string): Promise<unknown> }> = (url) => {
+  const root = new (load('typeorm').DataSource)({ type: 'postgres', url, poolSize: 2 })
+  const ready: Promise<unknown> = root.initialize()
+  return {
+    root,
+    isRootAccepted: true,
+    transact: (work) => ready.then(() => root.transaction(work)),
+    run: (manager, sql) => manager.query(sql),
+    close: () => ready.then(() => root.destroy()),
+  }
+}
+
 describe.skipIf(postgresUnavailable() !== undefined)('SQL libraries from npm', () => {
   let server: PostgresServer
   beforeAll(async () => {
@@ -85,4 +98,5 @@ describe.skipIf(postgresUnavailable() !== undefined)('SQL libraries from npm', (
     testSteps(() => server, prisma)
   })
   describe('Sequelize', () => testJoining(() => server, sequelize))
+  describe('TypeORM', () => testJoining(() => server, typeOrm))
 })

@@ -14,6 +14,8 @@ import type { PostgresServer } from '../../engines/servers/postgres-server.ts'
 /** One library with a pool of two connections. */
 export interface Library<Transaction extends SqlTransaction> {
   readonly root: object
+  /** Released versions accept the root as a transaction, so it cannot be refused. */
+  readonly isRootAccepted?: true
   readonly database?: SqlDatabase<Transaction>
   /** Opens a transaction as the library's users do. */
   transact(work: (transaction: Transaction) => Promise<unknown>): Promise<unknown>
@@ -70,6 +72,7 @@ export function testJoining<T extends SqlTransaction>(server: () => PostgresServ
       const { rows } = await joinTransaction(transaction)(sql, [-2, awkward, null, Uint8Array.of(0, 39)])
       expect(rows).toEqual([{ a: -4, b: awkward, c: null, d: '0027' }])
     })
+    if (s.isRootAccepted) return
     expect(() => joinTransaction(s.root)).toThrow('not the pool')
   })
 

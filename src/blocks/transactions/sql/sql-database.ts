@@ -181,7 +181,9 @@ function onPool(pool: { connect(): Promise<PooledPostgres> }): SqlDatabase<Postg
     return { connection: client, giveBack, cancel: () => sendCancelRequest(client, pool) }
   }
   return databaseOf('postgres', lend, async (connection, sql, values) => {
-    if (typeof connection.query !== 'function') return await queryThrough(connection)(numbered(sql), values)
+    // TypeORM's managers have `query` too, with another result.
+    if (typeof connection.query !== 'function' || 'queryRunner' in connection)
+      return await queryThrough(connection)(numbered(sql), values)
     const { rows, rowCount, command } = await connection.query(numbered(sql), values)
     // PostgreSQL answers a commit this way, without an error, if a failed statement was caught and ignored.
     if (command === 'ROLLBACK' && !sql.startsWith('rollback'))
