@@ -10,6 +10,7 @@ export async function payOne(workflow: WorkflowContext, employee: number): Promi
 export function payrollOf(payment: Workflow<number, number>) {
   return async (workflow: WorkflowContext, employees: number): Promise<number> => {
     const payments = Array.from({ length: employees }, (_, i) => workflow.child(`pay ${i}`, payment, i))
-    return (await Promise.all(payments)).reduce((sum, paid) => sum + paid, 0)
+    const amounts = await Promise.all(payments.map((each) => each.catch(() => 0)))
+    return amounts.reduce((sum, paid) => sum + paid, 0)
   }
 }
