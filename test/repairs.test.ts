@@ -8,6 +8,7 @@ import { createDeferred } from '../src/core/base/deferred.ts'
 import { type App, overriding, simulate, sleep } from '../src/core/block/test-bed.test-support.ts'
 import type { Compatibility } from '../src/core/contracts/world.ts'
 import { open } from '../src/index.ts'
+import { reject } from '../src/core/retries/retry-errors.ts'
 import { workFindings } from '../src/server/diagnosis/work-findings.ts'
 import { loadBlockMetrics } from '../src/server/metrics/block-metrics.ts'
 
@@ -151,10 +152,24 @@ test('doctor shows a failed cron run until one succeeds', () =>
       schedule: '@yearly',
       run: () => ++runs > 1 || Promise.reject(new Error('down')),
     })
-    for (const wanted of [[{ command: 'althing cron history bill' }], []]) {
+    for (const wanted of [[{ check: 'failed-schedules', command: 'althing cron history bill' }], []]) {
       await cron.runNow('bill')
       await sleep(app.world, 5_000)
       expect(await workFindings(app)).toMatchObject(wanted)
+    }
+  }))
+
+test('doctor counts rejected workflows, and warns only once a step runs out of attempts', () =>
+  simulate(async (app) => {
+    const flow = clientOf(app).workflows.open('order', (workflow) => {
+      const error = workflow.id === 'ok' ? reject('declined') : new Error('down')
+      return workflow.step('pay', () => Promise.reject(error), { attempts: 1 })
+    })
+    for (const severity of ['ok', 'warning']) {
+      await flow.run(null, { id: severity }).catch(() => {})
+      expect(await workFindings(app)).toMatchObject([
+        { severity, message: expect.stringContaining('reject') },
+      ])
     }
   }))
 

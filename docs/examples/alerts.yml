@@ -290,6 +290,13 @@ groups:
           summary: 'Actors or outboxes have dead letters'
           description: 'Run althing doctor to find them. Fix the cause, then run althing actors replay-all or outbox.retry().'
           runbook_url: 'docs/operations/runbook.md#althingdeadletters'
+      - alert: AlthingScheduleFailed
+        expr: max by (cluster) (althing_findings{check="failed-schedules",severity="warning"}) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: 'The last run of a cron schedule failed or was interrupted'
+          description: 'Run althing doctor to find the schedule. Fix the cause, then run althing cron replay.'
+          runbook_url: 'docs/operations/runbook.md#althingschedulefailed'
       - alert: AlthingConsumersStalled
         expr: max by (cluster) (althing_findings{check="consumer-lag",severity="warning"}) > 0
         labels: { severity: ticket }

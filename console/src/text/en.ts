@@ -258,6 +258,7 @@ export const en = {
   'check.dead-jobs': 'Dead jobs',
   'check.failed-streams': 'Stream jobs',
   'check.consumer-lag': 'Consumer groups',
+  'check.failed-schedules': 'Failed schedules',
   'check.parked-workflows': 'Parked workflows',
   'check.guarantees': 'Guarantees',
   'check.access': 'Access',

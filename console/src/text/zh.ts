@@ -248,6 +248,7 @@ export const zh: Readonly<Record<TextKey, string>> = {
   'check.dead-jobs': '死信任务',
   'check.failed-streams': '流作业',
   'check.consumer-lag': '消费者组',
+  'check.failed-schedules': '失败的定时任务',
   'check.parked-workflows': '挂起的工作流',
   'check.guarantees': '保证',
   'check.access': '访问控制',

@@ -12,6 +12,7 @@ export const workChecks = [
   'failed-streams',
   'consumer-lag',
   'parked-workflows',
+  'failed-schedules',
 ] as const
 
 export const checks = [

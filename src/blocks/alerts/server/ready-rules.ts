@@ -382,6 +382,12 @@ export const readyRules: readonly AlertRule[] = [
       'Run althing doctor to find them. Fix the cause, then run althing actors replay-all or outbox.retry().',
   },
   {
+    name: 'AlthingScheduleFailed',
+    ...found('failed-schedules', 'warning'),
+    summary: 'The last run of a cron schedule failed or was interrupted',
+    advice: 'Run althing doctor to find the schedule. Fix the cause, then run althing cron replay.',
+  },
+  {
     name: 'AlthingConsumersStalled',
     ...found('consumer-lag', 'warning'),
     summary: 'A consumer group has left a message unread for five minutes',

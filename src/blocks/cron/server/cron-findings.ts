@@ -17,7 +17,7 @@ export const plugin = blockMetrics({
       const isRetried = [...running, ...waiting].some(({ id }) => id === last?.id)
       if (paused || isRetried || last === undefined || last.outcome === 'succeeded') return []
       const message = `the last run of the schedule '${name}' ended as ${last.outcome}`
-      return stuck('dead-jobs', `${name} (cron)`, message, ['cron history', name])
+      return stuck('failed-schedules', name, message, ['cron history', name])
     })
     const found = (await Promise.all(findings)).flat()
     if (schedules.length <= maxSchedules) return found

@@ -1,7 +1,7 @@
 import { byField } from '../../../core/metrics/metric-table.ts'
 import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
 import { countFailed, countParked, summarizeUnfinished } from '../../workflows/unfinished.ts'
-import { stuck } from '../../../server/diagnosis/finding.ts'
+import { ok, stuck } from '../../../server/diagnosis/finding.ts'
 import { counted } from '../../../core/base/counted.ts'
 
 export const plugin = blockMetrics({
@@ -13,12 +13,15 @@ export const plugin = blockMetrics({
         stuck('parked-workflows', name, `'${name}' has ${counted(parked, 'parked workflow')}`, ['tx list']),
       ),
     ...[...(await countFailed(store, { timeoutMs }))].map(([name, { exhausted, rejected }]) =>
-      stuck(
-        'parked-workflows',
-        `${name} (failed)`,
-        `'${name}' has at least ${counted(exhausted + rejected, 'failed workflow')} to resume or cancel${rejected > 0 ? `; its own code rejected ${rejected}` : ''}`,
-        ['workflows search --state failed --name', name],
-      ),
+      // Declined cards and the like are part of a healthy application.
+      exhausted === 0
+        ? ok('parked-workflows', `the code of '${name}' has rejected at least ${counted(rejected, 'run')}`)
+        : stuck(
+            'parked-workflows',
+            `${name} (failed)`,
+            `'${name}' has at least ${counted(exhausted + rejected, 'failed workflow')} to resume or cancel${rejected > 0 ? `; its own code rejected ${rejected}` : ''}`,
+            ['workflows search --state failed --name', name],
+          ),
     ),
   ],
   table: {
