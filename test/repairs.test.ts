@@ -195,3 +195,22 @@ test("an operator sees, resets and changes the gateway's rate limit", async () =
   await operations.limit.run(desk, { ...order, calls: 3, every: '24h' }, {})
   await poll(passed).toBe(3)
 })
+
+test("signals that wait for an actor's burst of starts leave the store time to deliver them", () =>
+  simulate(async ({ store, world }) => {
+    let line = Promise.resolve()
+    const txn: typeof store.txn = (...request) =>
+      (line = line.then(() => sleep(world, 3))).then(() => store.txn(...request))
+    const { workflows, actors } = new Althing(overriding(store, { txn }), world, { compatibility: '0.5' })
+    const flow = workflows.open('flow', (workflow) => workflow.waitFor('go'))
+    const users = actors.open('users', {
+      state: {},
+      partitions: 1,
+      targets: [flow],
+      methods: { send: (self, id: string) => self.startWorkflow(flow, 0, { id }) },
+    })
+    await users.host()
+    const ids = Array.from({ length: 100 }, (_, i) => String(i))
+    const signalled = ids.map((id) => users.call('ada', 'send', id).then(() => flow.signal(id, 'go')))
+    expect(await Promise.all(signalled)).toEqual(ids.map(() => true))
+  }))

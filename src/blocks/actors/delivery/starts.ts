@@ -20,7 +20,8 @@ import { storedNames } from '../../../core/messages/stored-names.ts'
 
 type StartParts = HomeAccess & { readonly kind: Pick<ActorKind, 'name' | 'keys' | 'target' | 'portOf'> }
 
-const hostWait = { everyMs: 25, timeoutMs: 5_000 }
+/** The more effects lie ahead, the rarer a caller's polls: those of a burst would slow the delivery down. */
+const hostWait = { msPerEffect: 25, everyMsMax: 1_000, timeoutMs: 5_000 }
 
 export function hookOf({ name }: Pick<ActorKind, 'name'>): string {
   return `actors/${name}`
@@ -69,8 +70,10 @@ export async function deliverPendingStarts(
   const root = `${keys.root}outbox/`
   const range = prefixRange(only === undefined ? root : keys.of('outbox', only))
   const deliver = async ({ homes }: Layout, locator: Locator): Promise<void> => {
+    let everyMs = 0
     for (const home of only === undefined ? new Set(homes?.of ?? [mainHome]) : [homeOf(homes, only)])
       for await (const kv of keysIn(await locator.open(home), range, call)) {
+        everyMs = Math.min(hostWait.everyMsMax, everyMs + hostWait.msPerEffect)
         const [record, start] = [recordIn<EffectRecord>(kv), orderOf(kv.key)]
         const partition = Number.parseInt(kv.key.slice(root.length), 10)
         const { id = start }: ActorJobSettings = record.settings ?? {}
@@ -82,7 +85,7 @@ export async function deliverPendingStarts(
             !(await locator.txn(partition, { compare: [isPresent(kv.key)] }, call)).succeeded
           return void (await keepingAlive(
             parts.world,
-            pollUntil(parts.world, isGone, { ...hostWait, signal, timeoutMs }),
+            pollUntil(parts.world, isGone, { everyMs, signal, timeoutMs }),
           ))
         }
         await deliverStart(parts, record, start)
