@@ -209,6 +209,18 @@ test.each([
   expect(log.mock.calls.filter(([, text]) => text.includes('share one rate limit'))).toHaveLength(count)
 })
 
+test.each([
+  [undefined, 1],
+  ['ada', 0],
+])('if limit.by gives %s, refused requests cause %i warnings', async (user, count) => {
+  const althing = await opened()
+  using log = vi.spyOn(althing.world.logger, 'log').mockReturnValue()
+  const app = express().use(createMiddleware({ althing, limit: { calls: 1, every: '1h', by: () => user } }))
+  const url = await urlOf(app.use((_, response) => response.end()))
+  for (const status of [200, 429, 429]) expect((await fetch(url)).status).toBe(status)
+  expect(log.mock.calls.filter(([, text]) => text.includes('limit.by'))).toHaveLength(count)
+})
+
 test("idempotency on an Express route leaves the handler's request types alone", async () => {
   const althing = await opened()
   const app = express().use(express.json())

@@ -29,6 +29,8 @@ export class RequestLimit<Native> implements RequestStep<Native> {
   readonly #name: string
   readonly #logger: Logger
   #hasWarned = false
+  /** `by` has named a client, or the log has said that it never did. */
+  #isByChecked = false
 
   /** Throws `invalid-argument`. */
   constructor(
@@ -60,6 +62,7 @@ export class RequestLimit<Native> implements RequestStep<Native> {
     visit.headers['ratelimit-policy'] = `${this.#name};q=${calls};w=${everySeconds}`
     visit.headers['ratelimit'] = `${this.#name};r=${left};t=${seconds}`
     if (waitMs === 0) return undefined
+    this.#warnOfUnusedBy()
     visit.headers['retry-after'] = String(seconds)
     const retryAfterMs = Math.ceil(waitMs)
     return visit.refuse(429, refusal('overloaded', 'too many requests', { by: 'limit', retryAfterMs }))
@@ -71,7 +74,18 @@ export class RequestLimit<Native> implements RequestStep<Native> {
     // As text, all such objects would be the same client.
     if (typeof id === 'object' && String(id) === '[object Object]')
       throw invalidArgument('the result of limit.by', typeof id, 'a string, such as the id of the user')
+    this.#isByChecked = true
     return clientKey(String(id))
+  }
+
+  #warnOfUnusedBy(): void {
+    if (this.#by === undefined || this.#isByChecked) return
+    this.#isByChecked = true
+    const advice =
+      'if it reads the user, authenticate before this middleware; in Fastify, in an onRequest hook'
+    this.#logger.log('warn', 'limit.by has never returned a key, so clients are limited by address', {
+      advice,
+    })
   }
 
   #networkOf(request: WebRequest): string {
