@@ -1,3 +1,4 @@
+import { unlessTruncated } from '../../core/contracts/truncated-upload.ts'
 import type { BlobFence } from '../../core/contracts/blobs.ts'
 import { isAlthingError, withOutcome } from '../../core/contracts/errors.ts'
 import { annotate, bytesAttribute } from '../../core/contracts/tracing.ts'
@@ -59,7 +60,7 @@ export class FileWrites {
    */
   async store<T>(data: FileData, place: Placing<T>, signal: AbortSignal, fence?: BlobFence): Promise<T> {
     const { committer, smallBytesMax } = this.#parts
-    const source = new ByteSource(data, signal)
+    const source = new ByteSource(unlessTruncated(this.#parts.world, data), signal)
     try {
       // A pack is shared, so it cannot carry the fence of one writer.
       const bytes = await source.whole(fence === undefined ? smallBytesMax : 0)

@@ -1,4 +1,4 @@
-import { types } from 'node:util'
+import { isDate, isPlainObject } from './any-realm.ts'
 
 /** Deeper values may be circular, and stay shared. */
 const depthMax = 64
@@ -21,8 +21,8 @@ function copyObject(value: object, depth: number): object {
     return value.map((item: unknown) =>
       typeof item === 'object' && item !== null ? copyObject(item, depth + 1) : item,
     )
-  if (!isPlain(value))
-    return types.isDate(value) ? new Date(value) : Buffer.isBuffer(value) ? Buffer.from(value) : value
+  if (!isPlainObject(value))
+    return isDate(value) ? new Date(value) : Buffer.isBuffer(value) ? Buffer.from(value) : value
   // Spreading makes `__proto__` an own field, so the assignment below is safe.
   const copy: Record<string, unknown> = { ...value }
   for (const name in copy) {
@@ -30,10 +30,4 @@ function copyObject(value: object, depth: number): object {
     if (typeof field === 'object' && field !== null) copy[name] = copyObject(field, depth + 1)
   }
   return copy
-}
-
-/** Also in another realm, such as Jest's. */
-function isPlain(value: object): boolean {
-  const prototype: unknown = Object.getPrototypeOf(value)
-  return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null
 }

@@ -210,6 +210,8 @@ class JsonWriter {
     const marked =
       baseOf(this.#dialect) === 'lossless' && tag !== 'Object' ? this.#collection(value, tag) : undefined
     if (marked !== undefined) return marked
+    if (tag === 'Uint8Array' && this.#dialect.endsWith('+dates'))
+      return this.textOf(Buffer.from(value as Uint8Array))
     let text = ''
     for (const [name, item] of Object.entries(value)) {
       const part = this.#part(value, name, item)

@@ -234,6 +234,11 @@ export const safeDefaults = {
     '0.4': 'Writing a file fails if its directory is missing, unless you set `parents`.',
     '0.5': 'Writing a file creates its missing directories.',
   },
+  'truncated-uploads': {
+    blocks: ['files'],
+    '0.4': 'An upload that its multipart parser has cut short is stored as it is.',
+    '0.5': 'An upload that its multipart parser has cut short fails with `too-large`.',
+  },
   'task-backoff': {
     blocks: ['compute'],
     '0.4': 'A task obeys `retryAfter` only if you set `backoff`.',

@@ -1,3 +1,4 @@
+import { unlessTruncated } from '../../../core/contracts/truncated-upload.ts'
 import { decorated } from '../../../core/base/decorated.ts'
 import type { BlobInfo, BlobList, Blobs, ListBlobsOptions } from '../../../core/contracts/blobs.ts'
 import { type Listing, pagedListing } from '../../../core/contracts/listing.ts'
@@ -37,7 +38,7 @@ export function publicBlobs(setting: Setting, blobs: Blobs): OpenBlobs {
     const known = [...own, ...callNames]
     const call = async (...given: (object | undefined)[]): Promise<unknown> => {
       given[at] = callOptions(setting, given[at], known)
-      return await Reflect.get(blobs, name)(...given)
+      return await Reflect.get(blobs, name)(...given.map((each) => unlessTruncated(setting, each)))
     }
     if (Reflect.get(blobs, name) !== undefined) Reflect.set(checked, name, call)
   }

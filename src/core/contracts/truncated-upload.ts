@@ -1,0 +1,29 @@
+import { keeps } from './compatibility.ts'
+import { refusal } from './errors.ts'
+import type { World } from './world.ts'
+
+type Upload = AsyncIterable<unknown> & { readonly truncated: unknown }
+
+/** At its size limit, busboy ends a file's stream as if it were whole, and only sets `truncated`. */
+export function unlessTruncated<Data>(setting: Pick<World, 'compatibility'>, data: Data): Data {
+  if (!isUpload(data) || keeps(setting, 'truncated-uploads')) return data
+  const iterate = (): AsyncIterator<unknown> => {
+    const chunks = data[Symbol.asyncIterator]()
+    return {
+      return: chunks.return?.bind(chunks),
+      async next() {
+        const next = await chunks.next()
+        if (next.done !== true || data.truncated !== true) return next
+        throw refusal(
+          'too-large',
+          'the multipart parser cut the upload short, so it was not stored; to accept it, raise limits.fileSize',
+        )
+      },
+    }
+  }
+  return { [Symbol.asyncIterator]: iterate } as Data
+}
+
+function isUpload(data: unknown): data is Upload {
+  return typeof data === 'object' && data !== null && 'truncated' in data && Symbol.asyncIterator in data
+}
