@@ -102,6 +102,12 @@ test(`${count} turns that failed after their mail are resumed, and no mail repea
   await page.getByRole('link', { name: 'All workflows' }).click()
   await press('Rolled back')
   await press('Resume')
+  // The bug has rejected these runs, so they are resumed only by their error.
+  await page.getByText(/Applies to 0.*filter by their error/).waitFor()
+  await press('Cancel')
+  await page.getByLabel('Error contains').fill('no template')
+  await Promise.all([page.waitForResponse(/error=no/), page.keyboard.press('Enter')])
+  await press('Resume')
   const others = String(count - 1)
   expect([await previewed('answer'), await previewed('mail')]).toEqual([
     [others, ''],
