@@ -227,7 +227,7 @@ export const safeDefaults = {
   'cache-copies': {
     blocks: ['caches'],
     '0.4': "Callers share a cached object, so one caller's change reaches the others.",
-    '0.5': 'Each caller gets its own copy of a cached value.',
+    '0.5': 'Each caller gets its own copy of a cached value. A loaded class instance becomes a plain object.',
   },
   'file-parents': {
     blocks: ['files'],
