@@ -48,13 +48,19 @@ function ofSources(name: Suite, options: Project['test'] = {}): Project {
 }
 
 /**
+ * Tests run much code briefly, and V8 would spend a third of their processor time on optimising it. This makes it wait
+ * about nine times as long. Later versions of Node.js refuse the flag.
+ */
+const optimiseLater = process.versions.node.startsWith('20.') ? ['--interrupt-budget=600000'] : []
+
+/**
  * A shared worker imports and compiles each module once, not once for each file.
  * Simulations make many short-lived objects, so a larger young generation saves processor time.
  */
 const shared = {
   isolate: false,
   pool: sharedPool,
-  execArgv: ['--min-semi-space-size=64', '--max-semi-space-size=64'],
+  execArgv: ['--min-semi-space-size=64', '--max-semi-space-size=64', ...optimiseLater],
 }
 
 export default defineConfig({
