@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest'
+import { covering } from './levels/level.ts'
 import { filesBelow, readText } from './architecture/source-tree.ts'
 import { data } from './documented-examples/data.ts'
 import { operations } from './documented-examples/operations.ts'
@@ -39,15 +40,21 @@ test('every example is run', () => {
   expect(names.toSorted()).toEqual([...Object.keys(printed), ...runElsewhere].toSorted())
 })
 
-test.each(Object.entries(printed))('the example of %s runs and prints what it says', async (page, lines) => {
-  const log = vi.spyOn(console, 'log').mockImplementation(() => {})
-  try {
-    await import(`../docs/examples/${page}.ts`)
-    expect(log.mock.calls).toEqual(lines)
-  } finally {
-    log.mockRestore()
-  }
-})
+/** This one simulates five minutes. The simulations of CI use the same calls. */
+const slow = 'simulated-world'
+
+test.each(covering(Object.entries(printed), ([page]) => page !== slow))(
+  'the example of %s runs and prints what it says',
+  async (page, lines) => {
+    const log = vi.spyOn(console, 'log').mockImplementation(() => {})
+    try {
+      await import(`../docs/examples/${page}.ts`)
+      expect(log.mock.calls).toEqual(lines)
+    } finally {
+      log.mockRestore()
+    }
+  },
+)
 
 test("the assertions of the tokens' example hold", async () => {
   await expect(import('../docs/examples/workflows/token.ts')).resolves.toBeDefined()

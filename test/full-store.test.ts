@@ -8,7 +8,6 @@ import { problem } from '../src/server/diagnosis/finding.ts'
 import { shardFindings } from '../src/blocks/shards/server/shard-findings.ts'
 import { withContents } from '../src/server/diagnosis/space-findings.ts'
 import { withShards } from '../src/blocks/shards/sharded-cluster.test-support.ts'
-import { effort } from './levels/level.ts'
 import { openClusterStore } from '../src/blocks/open-stores.ts'
 
 const MiB = 1024 * 1024
@@ -239,8 +238,9 @@ async function disturb(cluster: GrowingCluster, world: World): Promise<void> {
   await sleep(world, 4_000)
 }
 
-test.each(Array.from({ length: effort(1, 15) }, (_, i) => i + 1))(
+test.each(Array.from({ length: 15 }, (_, i) => i + 1))(
   'under faults a full store stays within its reserve, and every job runs once (seed %i)',
+  { tags: 'long' },
   async (seed) => {
     const cluster = new GrowingCluster(seed, 3, small)
     const runs: number[] = []

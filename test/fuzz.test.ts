@@ -41,7 +41,7 @@ describe('what reads bytes that others have made', () => {
   })
 })
 
-describe('the fuzzer', () => {
+describe('the fuzzer', { tags: 'long' }, () => {
   const run = (target: FuzzTarget, count = 20_000) => new FuzzRun(target, { seed: '1', inputs: count }).run()
   const seeds = [Buffer.from('some valid input of a length')]
   const like = { name: 'planted', area: 'wire', share: 1, seeds, inputBytesMax: 200 } as const

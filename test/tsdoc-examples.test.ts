@@ -29,14 +29,17 @@ function compile(files: Readonly<Record<string, string>>): string[] {
   mkdirSync(path.join(root, '.cache'), { recursive: true })
   const cwd = mkdtempSync(path.join(root, '.cache', 'examples-'))
   onTestFinished(() => rmSync(cwd, { recursive: true }))
+  // The compiler would check all sources again, but it skips declarations.
+  runCompiler(cwd, '-p', path.join(root, 'tsconfig.declarations.json'), '--outDir', 'declarations')
   const paths = Object.fromEntries(
-    entryPoints.map(({ name, folder }) => [name, [`../../${folder}/index.ts`]]),
+    entryPoints.map(({ name, folder }) => [name, [`./declarations/${folder}/index.d.ts`]]),
   )
   const config = {
     extends: '../../tsconfig.json',
     compilerOptions: {
       paths,
       noEmit: true,
+      skipLibCheck: true,
       declaration: false,
       noUnusedLocals: false,
       noUnusedParameters: false,
@@ -45,8 +48,15 @@ function compile(files: Readonly<Record<string, string>>): string[] {
   }
   writeFileSync(path.join(cwd, 'tsconfig.json'), JSON.stringify(config))
   for (const [name, code] of Object.entries(files)) writeFileSync(path.join(cwd, name), code)
+  return runCompiler(cwd)
+}
+
+function runCompiler(cwd: string, ...flags: string[]): string[] {
   const tsc = path.join(root, 'node_modules/typescript/bin/tsc')
-  const { stdout, stderr } = spawnSync(process.execPath, [tsc, '--singleThreaded'], { cwd, encoding: 'utf8' })
+  const { stdout, stderr } = spawnSync(process.execPath, [tsc, '--singleThreaded', ...flags], {
+    cwd,
+    encoding: 'utf8',
+  })
   return (stdout || stderr).trim().split('\n')
 }
 

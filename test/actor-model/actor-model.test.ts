@@ -7,7 +7,7 @@ import { runProgram } from './run-program.ts'
 
 test('all work of generated actor programs has exactly one outcome', async () => {
   const seen = new Set<string>()
-  for (let seed = 1; seed <= effort(200, 10_000); seed++) {
+  for (let seed = 1; seed <= effort(100, 10_000); seed++) {
     const { program, ledger } = await runProgram({ openLocalStore, ActorService, Simulation }, seed)
     expect(ledger.violations, `npm run actor-model -- --programs 1 --seed ${seed}`).toEqual([])
     if (program.outageAtMs !== undefined) seen.add('outage')

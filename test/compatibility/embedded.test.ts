@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { open } from 'althing'
 import { afterAll, describe, expect, test } from 'vitest'
-import { effort } from '../levels/level.ts'
+import { effort, longUnless } from '../levels/level.ts'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
 import { testMasterKey } from './contents.ts'
 import { expectContents, expectGoesOn, expectWorkResumes } from './opened-data.test-support.ts'
@@ -27,26 +27,31 @@ describe.each(releases)('a folder of %s', (release) => {
   ]
   if (isStored(`${release}/embedded-disk.json.gz`)) cases.push(['disk', 4_096])
 
-  // Of the older releases, CI takes the case that converts the most.
-  test.each(release === releases.at(-1) ? cases : effort(cases.slice(-1), cases))(
-    'opens with all that was in it, and goes on: %s, cache %s',
-    async (part, cacheBytes) => {
-      const name = `${release}/embedded-${part}`
-      const folder = scratchFolder('embedded')
-      unpackFolder(readStored(`${name}.json.gz`), folder)
-      const options = { configKeys: [testMasterKey], cacheBytes }
-      // With so small a cache, each call reads the disk. All scenarios at once would keep a call waiting for seconds.
-      const atOnce = cacheBytes === undefined ? Infinity : 6
-      await using first = await open(`file:${folder}`, options)
-      await expectContents(first, name)
-      await expectGoesOn(first)
-      if (releasesWithWork.includes(release)) await expectWorkResumes(first, name, { atOnce })
-      await first.close()
-      expect(existsSync(join(folder, 'store/groups/1/keys-1-values'))).toBe(cacheBytes !== undefined)
-      await using second = await open(`file:${folder}`, options)
-      expect(await second.counters.get('orders')).toBe(2n ** 62n)
-    },
-  )
+  // CI converts the oldest release's snapshot, and opens the newest release's log and keys on disk.
+  const isInCi = (part: string, cacheBytes: number | undefined): boolean =>
+    release === releases.at(-1) ? part !== 'snapshot' : release === releases[0] && cacheBytes !== undefined
+
+  for (const [part, cacheBytes] of cases)
+    test(
+      `opens with all that was in it, and goes on: ${part}, cache ${cacheBytes}`,
+      longUnless(isInCi(part, cacheBytes)),
+      async () => {
+        const name = `${release}/embedded-${part}`
+        const folder = scratchFolder('embedded')
+        unpackFolder(readStored(`${name}.json.gz`), folder)
+        const options = { configKeys: [testMasterKey], cacheBytes }
+        // With so small a cache, each call reads the disk. All scenarios at once would keep a call waiting for seconds.
+        const atOnce = cacheBytes === undefined ? Infinity : 6
+        await using first = await open(`file:${folder}`, options)
+        await expectContents(first, name)
+        await expectGoesOn(first)
+        if (releasesWithWork.includes(release)) await expectWorkResumes(first, name, { atOnce })
+        await first.close()
+        expect(existsSync(join(folder, 'store/groups/1/keys-1-values'))).toBe(cacheBytes !== undefined)
+        await using second = await open(`file:${folder}`, options)
+        expect(await second.counters.get('orders')).toBe(2n ** 62n)
+      },
+    )
 })
 
 const scenarioCount = (name: string): number => Object.keys(readJson<object>(`${name}.work.json`)).length

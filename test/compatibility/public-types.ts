@@ -26,7 +26,7 @@ export function declarationsIn(text: string): Declarations {
 export function declarationsOf(checkout: string): Declarations {
   const folder = scratchFolder('declarations')
   const compiler = join(packageFolder, 'node_modules', 'typescript', 'bin', 'tsc')
-  const flags = ['-p', 'tsconfig.declarations.json', '--outDir', folder]
+  const flags = ['-p', 'tsconfig.declarations.json', '--outDir', folder, '--singleThreaded']
   execFileSync(process.execPath, [compiler, ...flags], { cwd: checkout })
   const files = readdirSync(join(folder, 'src'), { recursive: true, encoding: 'utf8' })
   return new Map(

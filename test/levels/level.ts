@@ -17,6 +17,21 @@ export function effort<T>(few: T, many: T): T {
   return level === 'long' ? many : few
 }
 
+/** The seeds from 1 to `few`, or to `many` in the long tests. */
+export function seedsUpTo(few: number, many: number): number[] {
+  return Array.from({ length: effort(few, many) }, (_, index) => index + 1)
+}
+
+/** The cases of a matrix that `isInCi` picks, or all of them in the long tests. */
+export function covering<T>(cases: readonly T[], isInCi: (each: T, index: number) => boolean): readonly T[] {
+  return effort(cases.filter(isInCi), cases)
+}
+
+/** The options of a test that is left to the long tests, unless `isInCi`. */
+export function longUnless(isInCi: boolean): { tags: string[] } {
+  return { tags: isInCi ? [] : ['long'] }
+}
+
 /** A test or hook that takes longer hangs. Suites run side by side, so a test may get only a third of a core. */
 export const testTimeoutMs = effort(240_000, 900_000)
 

@@ -35,6 +35,10 @@ export const longFiles: readonly string[] = [
   'test/processes/{blocked-application,etcdctl,ids,member-watch,migrate,queue-import,transactions,workflows}.test.ts',
   'src/blocks/{locks/read-write-faults,semaphores/semaphore-faults,ids/ids-faults}.test.ts',
   'src/testing/consensus/{decision-costs,paxos-faults}.test.ts',
+  // Unit tests that repeat, under faults or at length, what a simulation or a shorter test checks in CI.
+  'src/blocks/{locks/lock-faults,primitives/primitives-faults}.test.ts',
+  'src/{protocols/paxos/all-schedules,testing/consensus/pbft-faults}.test.ts',
+  'test/soak/places/region-drill.test.ts',
   // In the browser, CI has the console's main pages, signing in, config, topics and transactions.
   'test/browser/{actors,agora,compute,files,gateway,lab,observe,shards,site,streams,traffic-page}.test.ts',
 ]

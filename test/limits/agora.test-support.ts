@@ -83,7 +83,7 @@ const api = table(worker([]), [
   limit('bytes of a request', { max: 16 * KiB }, refused(413, '16384'), (url, n) =>
     send(`${url}/posts`, '{"text":"a"}'.padEnd(n)),
   ),
-  limit('links', { max: 256 }, refused(503, '256 links'), (url, n) =>
+  limit('links', { max: 256, isCostly: true }, refused(503, '256 links'), (url, n) =>
     holding(url, n, (socket) => ask(socket, httpGet('/link', ...upgrade))),
   ),
 ])

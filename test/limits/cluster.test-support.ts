@@ -60,7 +60,7 @@ const nodes = table(simulated, [
   ),
   limit(
     'watches of a connection',
-    { max: 10_000 },
+    { max: 10_000, isCostly: true },
     overloaded('10000 watches'),
     async ({ world, node }, n) => {
       const hello = { kind: 'client', clusterId: '', from: 0 } as const
@@ -104,7 +104,7 @@ const nodes = table(simulated, [
   ),
   limit(
     'MiB in a store with a quota of 16',
-    { max: 16 },
+    { max: 16, isCostly: true },
     refused('no-space', 'quota'),
     async ({ world, raw }, n) => {
       await operate(world, 'store.set-quota', { quotaBytes: 16 * MiB })

@@ -1,6 +1,7 @@
 // A block that lacks a permission says so: its call fails, or its background work logs a warning. It does not flood the node or the log.
 import { type Althing, open } from 'althing'
 import { describe, expect, test } from 'vitest'
+import { covering } from '../levels/level.ts'
 import type { BlockName } from '../../src/blocks/services.ts'
 import type { Grant, Right } from '../../src/cluster/access/grants.ts'
 import { sleep } from '../random-program/random-program.ts'
@@ -102,28 +103,33 @@ const cases: [string, Grant[], Grant[]?][] = [
   ['when its keys are revoked', all, noKeys],
 ]
 
-describe.each(Object.entries(uses))('%s', (_, use) => {
-  test.for(cases)('reports refusals %s', ([, first, later]) =>
-    withGuardedNode(async ({ world, token, rootToken, allow, denials, logged }) => {
-      await allow(first)
-      await using other = await open(url, { world, token: rootToken })
-      await using althing = await open(url, { world, token })
-      let isWaiting = true
-      void (async () => use(althing, other))()
-        .catch((error: unknown) => logged.push(String(error)))
-        .finally(() => (isWaiting = false))
-      await sleep(world, 10_000)
-      if (later !== undefined) await allow(later)
-      await sleep(world, 30_000)
-      const early = (await denials()).length
-      // Some uses need no lease, or have ended before the revocation.
-      if (early === 0 && first !== noKeys) return
-      expect(logged).toContainEqual(expect.stringMatching(/needs the permission|has no permission/))
-      expect(isWaiting).toBe(false)
-      await sleep(world, 30_000)
-      expect((await denials()).length - early, 'refusals in 30 s').toBeLessThanOrEqual(6)
-      expect(logged.length, logged.join('\n')).toBeLessThanOrEqual(8)
-    }),
+describe.each(Object.entries(uses))('%s', (name, use) => {
+  // In CI, each use lacks its keys, and takes one of the other cases in turn.
+  const turn = 1 + (Object.keys(uses).indexOf(name) % (cases.length - 1))
+
+  test.for(covering(cases, (_, index) => index === 0 || index === turn))(
+    'reports refusals %s',
+    ([, first, later]) =>
+      withGuardedNode(async ({ world, token, rootToken, allow, denials, logged }) => {
+        await allow(first)
+        await using other = await open(url, { world, token: rootToken })
+        await using althing = await open(url, { world, token })
+        let isWaiting = true
+        void (async () => use(althing, other))()
+          .catch((error: unknown) => logged.push(String(error)))
+          .finally(() => (isWaiting = false))
+        await sleep(world, 10_000)
+        if (later !== undefined) await allow(later)
+        await sleep(world, 30_000)
+        const early = (await denials()).length
+        // Some uses need no lease, or have ended before the revocation.
+        if (early === 0 && first !== noKeys) return
+        expect(logged).toContainEqual(expect.stringMatching(/needs the permission|has no permission/))
+        expect(isWaiting).toBe(false)
+        await sleep(world, 30_000)
+        expect((await denials()).length - early, 'refusals in 30 s').toBeLessThanOrEqual(6)
+        expect(logged.length, logged.join('\n')).toBeLessThanOrEqual(8)
+      }),
   )
 })
 

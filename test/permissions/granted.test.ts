@@ -1,6 +1,7 @@
 // What `althing access role grant --block` grants is enough for the block, and reaches no further than it says.
 import { open } from 'althing'
 import { expect, test } from 'vitest'
+import { covering } from '../levels/level.ts'
 import { OwnerMap } from '../../src/blocks/gateway/balancing/owner-map.ts'
 import { type BlockName, blocks } from '../../src/blocks/services.ts'
 import { blockGrants, blockPermissions, reportKeys } from '../../src/cli/access/block-grants.ts'
@@ -51,7 +52,11 @@ function expectToRun(block: BlockName, given: readonly string[]): Promise<void> 
   })
 }
 
-test.each(granted)('%s is refused nothing with its own permissions', (block) => expectToRun(block, [block]))
+// A block that runs when limited to some names also runs with all of them.
+test.each(covering(granted, (block) => !(block in usedNames)))(
+  '%s is refused nothing with its own permissions',
+  (block) => expectToRun(block, [block]),
+)
 
 test.each(Object.entries(usedNames))('%s is refused nothing when limited to %j', (block, used) =>
   expectToRun(

@@ -1,7 +1,7 @@
 // A restore, a migration or a full store must not change what a program computes, whichever blocks it uses.
 import { open } from 'althing'
 import { beforeAll, describe, expect, test } from 'vitest'
-import { effort } from '../levels/level.ts'
+import { effort, longUnless } from '../levels/level.ts'
 import { ballasts, fillAndEmpty } from '../random-program/fill-and-empty.ts'
 import { migrate } from '../random-program/migrate.ts'
 import { type Results, sleep } from '../random-program/random-program.ts'
@@ -51,7 +51,7 @@ for (const [name, ballast] of Object.entries(ballasts))
     return old
   }
 
-const inCi = ['backed up and restored', 'migrated to a folder', 'filled with jobs that run and emptied']
+const inCi = ['backed up and restored', 'migrated to a folder']
 const seeds = Array.from({ length: effort(1, 10) }, (_, i) => i + 1)
 
 describe.each(seeds)('the random program of seed %i', (seed) => {
@@ -61,11 +61,7 @@ describe.each(seeds)('the random program of seed %i', (seed) => {
   })
 
   for (const [name, disturb] of Object.entries(disturbances))
-    test(
-      `has the same results when its store is ${name}`,
-      inCi.includes(name) ? {} : { tags: 'long' },
-      async () => {
-        expect(await simulateProgram(seed, disturb)).toEqual(undisturbed)
-      },
-    )
+    test(`has the same results when its store is ${name}`, longUnless(inCi.includes(name)), async () => {
+      expect(await simulateProgram(seed, disturb)).toEqual(undisturbed)
+    })
 })

@@ -11,8 +11,9 @@ export async function soundRun(
   recipe: RecipeName,
   engine: RecipeEngine,
   seed: number,
+  seconds?: number,
 ): Promise<RecipeReport> {
-  const report = await simulateRecipe({ recipe, engine, seed, faults: faultClasses })
+  const report = await simulateRecipe({ recipe, engine, seed, seconds, faults: faultClasses })
   const { violation } = report
   if (violation !== undefined) throw new Error(`seed ${seed}: ${violation.message}\n${violation.explanation}`)
   return report

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { longUnless } from '../levels/level.ts'
 import type { RecipeEngine, RecipeName } from '../../src/testing/recipe-simulation/index.ts'
 import { soundRun } from './recipe-runs.ts'
 
@@ -34,10 +35,11 @@ const kept: readonly { readonly recipe: RecipeName; readonly engine: RecipeEngin
 
 describe('the recipes in the simulator', () => {
   for (const { recipe, engine, seed } of kept)
-    test(`${recipe} keeps what it promises on engine ${engine} from seed ${seed}`, {
-      // This seed takes as long as all the others together.
-      tags: recipe === 'queue' ? ['long'] : [],
-    }, async () => {
-      expect((await soundRun(recipe, engine, seed)).calls).toBeGreaterThan(0)
-    })
+    test(
+      `${recipe} keeps what it promises on engine ${engine} from seed ${seed}`,
+      longUnless(engine === 'local'),
+      async () => {
+        expect((await soundRun(recipe, engine, seed)).calls).toBeGreaterThan(0)
+      },
+    )
 })

@@ -5,7 +5,7 @@ import {
   recipeNames,
   type RecipeReport,
 } from '../../src/testing/recipe-simulation/index.ts'
-import { effort, level } from '../levels/level.ts'
+import { covering, effort, level } from '../levels/level.ts'
 import { soundRun } from './recipe-runs.ts'
 
 /** A few seeds of each here; `althing sim RECIPE --seeds 1..1000` runs many. */
@@ -13,23 +13,41 @@ const seeds = effort([1], [1, 2])
 /** Their runs cost several times as much. With seed 5 a job of streams goes on from a savepoint; seed 7 has the other operators. */
 const fewerSeeds: Partial<Record<RecipeName, Record<RecipeEngine, readonly number[]>>> = {
   files: { local: [1], cluster: [1] },
-  streams: { local: [5, 7], cluster: [1] },
+  streams: { local: effort([7], [5, 7]), cluster: [1] },
 }
 const engines: readonly RecipeEngine[] = level === 'quick' ? ['local'] : ['local', 'cluster']
+
+/** CI runs these on a cluster too: the blocks that most applications use, and those that have code in the nodes. */
+const onClusterInCi: ReadonlySet<RecipeName> = new Set([
+  'actors',
+  'queue',
+  'transactions',
+  'lock',
+  'election',
+  'leases',
+  'log',
+  'topics',
+  'files',
+  'discovery',
+])
+/** The fault phase in CI, where the one that the seed draws costs too much on a cluster. */
+const shortSeconds: Partial<Record<RecipeName, number>> = effort({ actors: 5, queue: 3, transactions: 5 }, {})
 
 const reports = new Map<string, RecipeReport>()
 
 /** For a run that several tests look at. */
 async function runOnce(recipe: RecipeName, engine: RecipeEngine, seed: number): Promise<RecipeReport> {
   const key = `${recipe} ${engine} ${seed}`
-  const report = reports.get(key) ?? (await soundRun(recipe, engine, seed))
+  const report =
+    reports.get(key) ??
+    (await soundRun(recipe, engine, seed, engine === 'cluster' ? shortSeconds[recipe] : undefined))
   reports.set(key, report)
   return report
 }
 
 describe('the recipes in the simulator', () => {
   for (const engine of engines)
-    test.each(recipeNames)(
+    test.each(covering(recipeNames, (recipe) => engine === 'local' || onClusterInCi.has(recipe)))(
       `%s keeps what it promises under all faults on engine ${engine}`,
       async (recipe) => {
         let rounds = 0

@@ -3,9 +3,9 @@ import type { Replication } from '../../src/core/contracts/shards.ts'
 import { measureScaling } from '../../src/blocks/shards/sim/scaling.ts'
 import { simulateShards } from '../../src/blocks/shards/sim/simulate-shards.ts'
 import { faultClasses } from '../../src/testing/world/fault-classes.ts'
-import { effort } from '../levels/level.ts'
+import { covering } from '../levels/level.ts'
 
-/** One short seed of each here; `althing sim shards --seeds 1..1000` runs many. */
+/** One short seed of each here, and in CI a linearizable and a convergent one; `althing sim shards --seeds 1..1000` runs many. */
 const cases: readonly { readonly replication: Replication; readonly seed: number }[] = [
   { replication: 'raft', seed: 1 },
   { replication: 'primary-backup', seed: 2 },
@@ -15,14 +15,22 @@ const cases: readonly { readonly replication: Replication; readonly seed: number
 ]
 
 describe('sharded stores in the simulator', () => {
-  test.each(cases)('$replication keeps what it promises under all faults from seed $seed', async (each) => {
-    const { verdict, violation, calls } = await simulateShards({ ...each, faults: faultClasses, seconds: 4 })
-    expect({ verdict, violation }).toEqual({ verdict: 'ok' })
-    expect(calls).toBeGreaterThan(50)
-  })
+  test.each(covering(cases, ({ replication }) => ['raft', 'quorum'].includes(replication)))(
+    '$replication keeps what it promises under all faults from seed $seed',
+    async (each) => {
+      const { verdict, violation, calls } = await simulateShards({
+        ...each,
+        faults: faultClasses,
+        seconds: 4,
+      })
+      expect({ verdict, violation }).toEqual({ verdict: 'ok' })
+      expect(calls).toBeGreaterThan(50)
+    },
+  )
 
-  test.each(Array.from({ length: effort(1, 30) }, (_, i) => i + 1))(
+  test.each(Array.from({ length: 30 }, (_, i) => i + 1))(
     'keep it with their keys on disk, seed %i',
+    { tags: 'long' },
     async (seed) => {
       const options = {
         seed,
@@ -35,7 +43,7 @@ describe('sharded stores in the simulator', () => {
     },
   )
 
-  test('take the same course twice from the same seed', async () => {
+  test('take the same course twice from the same seed', { tags: 'long' }, async () => {
     const options = { seed: 1, replication: 'raft', faults: faultClasses, seconds: 1 } as const
     expect(await simulateShards(options)).toEqual(await simulateShards(options))
   })

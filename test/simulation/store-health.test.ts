@@ -5,7 +5,7 @@ import { eventually, GrowingCluster, sleep } from '../../src/cluster/node/growin
 import { healthOf } from '../../src/core/contracts/store-health.ts'
 import type { World } from '../../src/core/contracts/world.ts'
 import { blockCalls, verdictOf } from '../engines/block-calls.ts'
-import { effort } from '../levels/level.ts'
+import { effort, seedsUpTo } from '../levels/level.ts'
 
 const url = 'althing://node1:7400,node2:7400,node3:7400'
 const seeds = Array.from({ length: effort(3, 60) }, (_, i) => i + 1)
@@ -66,7 +66,7 @@ test.each(seeds)('calls fail at once in an outage, and work again after it: seed
   })
 })
 
-test.each(seeds)('a rolling restart shows callers no error: seed %i', async (seed) => {
+test.each(seedsUpTo(1, 60))('a rolling restart shows callers no error: seed %i', async (seed) => {
   const cluster = new GrowingCluster(seed)
   await cluster.client(async (world) => {
     const { althing, states } = await start(world)

@@ -8,7 +8,7 @@ import {
 } from '../../src/testing/store-simulation/index.ts'
 import { clusterSizes } from '../../src/testing/store-simulation/configuration.ts'
 import { type FaultClass, faultClasses } from '../../src/testing/world/fault-classes.ts'
-import { effort } from '../levels/level.ts'
+import { covering, effort } from '../levels/level.ts'
 
 /** The checkers' time limits count CPU time, so that a busy machine does not change a verdict. */
 const clock = { monotonicMs: () => process.cpuUsage().user / 1_000 }
@@ -54,7 +54,7 @@ function problems({ failed, unknown }: ReturnType<Sweep['summary']>): string[] {
 
 describe('the store in the simulator', () => {
   test('keeps what it promises under all faults, and serves again when they heal', async () => {
-    const all = await sweep(1, 6, faultClasses)
+    const all = await sweep(1, effort(2, 6), faultClasses)
     await sweep(1, 1, ['crash', 'bit-flip', 'slow-disk', 'delay'], { seconds: 10, shape: busy }, all)
     expect(problems(all.summary())).toEqual([])
     expect(all.summary().calls).toBeGreaterThan(100)
@@ -77,7 +77,7 @@ describe('the store in the simulator', () => {
     for (const [name, count] of Object.entries(summary.reached)) expect(count, name).toBeGreaterThan(0)
   })
 
-  test.each(['raft', 'paxos', 'zab'] as const)(
+  test.each(covering(['raft', 'paxos', 'zab'] as const, (each) => each === 'raft'))(
     'keeps it while the leader lingers, on %s',
     async (clusterProtocol) => {
       const options = { clusterProtocol, seconds: 6, shape: { lingerMs: 20 } }
@@ -115,25 +115,28 @@ describe('the store in the simulator', () => {
     const shape = { snapshotEntries: 20, keepEntries: 0, backupMsMean: 3_000 }
     const [nodes] = clusterSizes(clusterProtocol)
     // Few seeds of PBFT install a snapshot.
-    const seeds = clusterProtocol === 'pbft' ? 4 : effort(2, 3)
+    const [first, last] = clusterProtocol === 'pbft' ? [effort(3, 1), 4] : [1, effort(2, 3)]
     const summary = (
-      await sweep(1, seeds, faultClasses, { clusterProtocol, nodes, seconds: 8, shape })
+      await sweep(first, last, faultClasses, { clusterProtocol, nodes, seconds: 8, shape })
     ).summary()
     expect(problems(summary)).toEqual([])
     for (const name of ['restarts', 'snapshotsInstalled', 'restores'])
       expect(summary.reached[name], name).toBeGreaterThan(0)
   })
 
-  test.each([3, 5] as const)('needs no fault to be checked: %i nodes at rest', async (nodes) => {
-    const summary = (await sweep(1, effort(1, 6), [], { nodes })).summary()
-    expect(problems(summary)).toEqual([])
-    expect(Object.values(summary.faults).filter((count) => count > 0)).toEqual([])
-    expect(summary.calls).toBeGreaterThan(100)
-  })
+  test.each(covering([3, 5] as const, (nodes) => nodes === 3))(
+    'needs no fault to be checked: %i nodes at rest',
+    async (nodes) => {
+      const summary = (await sweep(1, effort(1, 6), [], { nodes })).summary()
+      expect(problems(summary)).toEqual([])
+      expect(Object.values(summary.faults).filter((count) => count > 0)).toEqual([])
+      expect(summary.calls).toBeGreaterThan(100)
+    },
+  )
 
   test('takes the same course twice from the same seed, and another from another', async () => {
     const run = (seed: number): Promise<SeedReport> =>
-      simulateStore({ seed, faults: faultClasses }, { clock })
+      simulateStore({ seed, faults: faultClasses, seconds: effort(2, undefined) }, { clock })
     const hashes = new Set<string>()
     const seeds = effort([3, 14], [3, 14, 15, 92])
     for (const seed of seeds) {
@@ -149,12 +152,14 @@ describe('the store in the simulator', () => {
 describe('what the simulator has found once', () => {
   test('records that only the cache had after a failed sync do not leave a hole in the log', async () => {
     const faults = ['sync-error', 'lost-write', 'torn-write', 'crash'] as const
-    expect(problems((await sweep(1, 15, faults)).summary())).toEqual([])
+    expect(problems((await sweep(1, effort(3, 15), faults)).summary())).toEqual([])
   })
 
   test('the first command of a client is applied once when its answer is lost', async () => {
     expect(
-      problems((await sweep(1, 15, ['duplicate', 'one-way', 'partition', 'block-loop'])).summary()),
+      problems(
+        (await sweep(1, effort(3, 15), ['duplicate', 'one-way', 'partition', 'block-loop'])).summary(),
+      ),
     ).toEqual([])
   })
 })

@@ -7,7 +7,7 @@ import { runProgram, variantOf } from './run-program.ts'
 test('generated workflows account for every effect, under each setting and with operators', async () => {
   const seen = new Set<string | undefined>()
   const [actions, answers] = [new Set<string>(), new Set<string>()]
-  for (let seed = 1; seed <= effort(800, 40_000); seed++) {
+  for (let seed = 1; seed <= effort(300, 40_000); seed++) {
     const { ledger } = await runProgram({ openLocalStore, reject, TransactionService }, seed, variantOf(seed))
     expect(ledger.violations, `npm run workflow-model -- --programs 1 --seed ${seed}`).toEqual([])
     for (const action of ledger.actions) actions.add(action)

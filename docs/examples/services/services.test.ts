@@ -65,7 +65,9 @@ describe('checkout', () => {
     expect((await althing.store.get('buyers/lamp'))?.value).toEqual(['order-1'])
   })
 
-  test('simulate finds the double charge, and the mended version passes the same seeds', async () => {
+  test('simulate finds the double charge, and the mended version passes the same seeds', {
+    tags: 'long',
+  }, async () => {
     const check = /the customer paid \d+ cents for order-\d, but owed [1-9]\d+$/
     await expectFoundAndMended(
       customersPayOnce,
@@ -113,7 +115,9 @@ describe('mailer', () => {
     await mailer
   })
 
-  test('simulate finds the burst after a restart, and the mended version passes the same seeds', async () => {
+  test('simulate finds the burst after a restart, and the mended version passes the same seeds', {
+    tags: 'long',
+  }, async () => {
     const check = /21 mails in a minute: the provider blocks the account$/
     await expectFoundAndMended(providerNeverBlocks, check, /mail 21 of this minute/)
   })

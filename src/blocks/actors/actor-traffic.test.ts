@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import { type App, keysUnder, overriding, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import type { Operation, Store } from '../../core/contracts/store.ts'
@@ -182,7 +183,7 @@ test('a new tell does not overtake the backlog in the store', async () => {
   })
 })
 
-test.each([8, 200])(
+test.each(effort([200], [8, 200]))(
   'a new owner skips the receipts of unrelated hosts, with %i partitions',
   async (partitions) => {
     await simulate(async (app, bed) => {

@@ -1,6 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { failureListeners } from '../../core/contracts/background-failure.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { Disk, World } from '../../core/contracts/world.ts'
@@ -151,7 +152,7 @@ describe('local copy', () => {
     }))
 
   test('whatever the moment of a power cut, the copy afterwards is a whole version that the store had', async () => {
-    for (let seed = 1; seed <= 30; seed++) {
+    for (let seed = 1; seed <= effort(10, 30); seed++) {
       const bed = new TestBed(seed)
       const states: ConfigState[] = []
       let newest = 0

@@ -1,5 +1,6 @@
 // Random jobs and random operator actions, on workers of both settings that are killed now and then.
 import { expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { type App, type Bed, eventually, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { ifError, refusal } from '../../core/contracts/errors.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
@@ -158,7 +159,7 @@ async function run(app: App, bed: Bed): Promise<void> {
   expect(model.faults).toEqual([])
 }
 
-test.each([1, 2, 6])(
+test.each(effort([2, 6], [1, 2, 6]))(
   'whatever operators do, owners hear each ending and nothing runs unasked (seed %i)',
   (seed) => simulate(run, seed),
 )

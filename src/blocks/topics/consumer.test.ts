@@ -1,5 +1,6 @@
 import { channel } from 'node:diagnostics_channel'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { covering } from '../../../test/levels/level.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import type { TxnRequest } from '../../core/contracts/store.ts'
@@ -101,7 +102,7 @@ describe('commits', () => {
 })
 
 describe('members', () => {
-  test.each(['cooperative', 'range', 'round-robin'] as const)(
+  test.each(covering(['cooperative', 'range', 'round-robin'] as const, (each) => each !== 'round-robin'))(
     '%s: while members come and go, each message is handled once and in order',
     (assignment) =>
       withTopics(async (topics, { world }) => {

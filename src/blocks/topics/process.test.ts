@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { seedsUpTo } from '../../../test/levels/level.ts'
 import { z } from 'zod'
 import { type App, eventually, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { reject, retryAfter } from '../../core/retries/retry-errors.ts'
@@ -138,7 +139,7 @@ test('bad input is refused, and a worker whose topic is removed says so', () =>
     expect(lines.at(-1)).toMatchObject({ message: expect.stringContaining('has stopped'), group: 'g' })
   }))
 
-test.each([1, 2, 3, 4])(
+test.each(seedsUpTo(1, 4))(
   'through crashes and cuts, no message is skipped or overtaken, and only bad ones die (seed %i)',
   (seed) =>
     simulate(async (app, bed) => {

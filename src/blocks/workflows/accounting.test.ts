@@ -1,5 +1,6 @@
 // Limits, timeouts, drains and large values. test/workflow-model combines them at random.
 import { expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { putJson, readKeys, recordIn } from '../../core/block/key-operations.ts'
 import { eventually, keysUnder, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
@@ -98,7 +99,7 @@ test('a drain stops between steps, unless this process awaits the result', () =>
   }))
 
 test.each([
-  [payloadBytesMax, false],
+  [effort(1_500_000, payloadBytesMax), false],
   [70_000, true],
 ])('values of %d bytes pass through steps, children and later runs (crashes: %s)', (bytes, crashes) =>
   testSaga(

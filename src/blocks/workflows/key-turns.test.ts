@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { effort, seedsUpTo } from '../../../test/levels/level.ts'
 import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { testWorkflow } from '../../testing/workflows/index.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
@@ -30,7 +31,7 @@ test("one key's backlog does not hold back another key", () =>
     expect([...begun].indexOf('b')).toBeLessThan(5)
   }))
 
-test.each([1, 2, 3])(
+test.each(effort([1, 2], [1, 2, 3]))(
   'exactly %i runs of each key are in progress, in order, through a crash and a deploy',
   (concurrency) =>
     simulate(async (app, bed) => {
@@ -215,51 +216,53 @@ test('a run that comes back waits for its turn, ahead of new runs, and an idle o
     expect(tasks).toBe(before)
   }))
 
-test.each([1, 2, 3, 4])('runs that wait and park never exceed their limit, and all end (seed %i)', (seed) =>
-  simulate(async (app, bed) => {
-    const [concurrency, { random }] = [1 + (seed % 2), app.world]
-    const [working, failed] = [new Map<string, number>(), new Set<string>()]
-    let [most, generation] = [0, 0]
-    const define = async (own: App) => {
-      const work = async (id: string) => {
-        working.set(id, generation)
-        most = Math.max(most, [...working.values()].filter((each) => each === generation).length)
-        await sleep(own.world, 300)
-        working.delete(id)
-      }
-      const body = async (workflow: WorkflowContext, plan: number[]) => {
-        for (const choice of plan) {
-          await workflow.step('work', () => work(workflow.id))
-          if (choice === 0) await workflow.sleep('sleep', 400)
-          else if (choice === 1) await workflow.waitFor('go')
-          else if (choice === 2) await workflow.waitFor('never', { timeout: 700 }).catch(() => {})
-          else if (failed.size < failed.add(workflow.id).size) throw new TypeError('a bug')
+test.each(seedsUpTo(2, 4))(
+  'runs that wait and park never exceed their limit, and all end (seed %i)',
+  (seed) =>
+    simulate(async (app, bed) => {
+      const [concurrency, { random }] = [1 + (seed % 2), app.world]
+      const [working, failed] = [new Map<string, number>(), new Set<string>()]
+      let [most, generation] = [0, 0]
+      const define = async (own: App) => {
+        const work = async (id: string) => {
+          working.set(id, generation)
+          most = Math.max(most, [...working.values()].filter((each) => each === generation).length)
+          await sleep(own.world, 300)
+          working.delete(id)
         }
+        const body = async (workflow: WorkflowContext, plan: number[]) => {
+          for (const choice of plan) {
+            await workflow.step('work', () => work(workflow.id))
+            if (choice === 0) await workflow.sleep('sleep', 400)
+            else if (choice === 1) await workflow.waitFor('go')
+            else if (choice === 2) await workflow.waitFor('never', { timeout: 700 }).catch(() => {})
+            else if (failed.size < failed.add(workflow.id).size) throw new TypeError('a bug')
+          }
+        }
+        new TransactionService(own).open('turn', body, {
+          perKey: { concurrency, exclude: ['waiting', 'parked'] },
+        })
       }
-      new TransactionService(own).open('turn', body, {
-        perKey: { concurrency, exclude: ['waiting', 'parked'] },
-      })
-    }
-    const first = bed.spawn('first', define)
-    const turn = new TransactionService(app).open('turn')
-    const ids = ['1', '2', '3', '4', '5']
-    for (const id of ids)
-      await turn.start(
-        [0, 0, 0].map(() => random.integer(0, 3)),
-        { id, key: 'a' },
-      )
-    for (let round = 0; round < 3; round++) {
-      await sleep(app.world, random.integer(200, 2_000))
-      for (const id of ids) await turn.signal(id, 'go')
-      if (round !== 1) continue
-      first.crash()
-      generation += 1
-      bed.spawn('second', define)
-      bed.spawn('third', define)
-    }
-    await Promise.all(ids.map((id) => turn.result(id)))
-    expect(most).toBe(concurrency)
-  }, seed),
+      const first = bed.spawn('first', define)
+      const turn = new TransactionService(app).open('turn')
+      const ids = ['1', '2', '3', '4', '5']
+      for (const id of ids)
+        await turn.start(
+          [0, 0, 0].map(() => random.integer(0, 3)),
+          { id, key: 'a' },
+        )
+      for (let round = 0; round < 3; round++) {
+        await sleep(app.world, random.integer(200, 2_000))
+        for (const id of ids) await turn.signal(id, 'go')
+        if (round !== 1) continue
+        first.crash()
+        generation += 1
+        bed.spawn('second', define)
+        bed.spawn('third', define)
+      }
+      await Promise.all(ids.map((id) => turn.result(id)))
+      expect(most).toBe(concurrency)
+    }, seed),
 )
 
 test("a test's clock leaves out waiting runs too, so a child may have its parent's key", () =>

@@ -1,5 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { simulate, sleep as pause } from '../../core/block/test-bed.test-support.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
 import { testWorkflow } from '../../testing/workflows/index.ts'
@@ -220,17 +221,20 @@ describe('a child with a used id', () => {
     }, newest))
 
   test('is neither cancelled nor compensated with the parent that joined it', () =>
-    testWorkflow(async (context) => {
-      const { index, imports, undone } = scene(context)
-      await index.run('old', { id: 'old' })
-      await index.start('busy', { id: 'busy' })
-      await imports.start(['old', 'busy', 'own'], { id: '1' })
-      await context.sleep('1s')
-      await imports.cancel('1')
-      await expect(imports.result('1')).rejects.toThrow('cancelled')
-      expect([await index.result('busy'), [...undone]]).toEqual(['busy', ['own']])
-      expect((await imports.status('1'))?.unresolved ?? []).toEqual([])
-    }, crashing))
+    testWorkflow(
+      async (context) => {
+        const { index, imports, undone } = scene(context)
+        await index.run('old', { id: 'old' })
+        await index.start('busy', { id: 'busy' })
+        await imports.start(['old', 'busy', 'own'], { id: '1' })
+        await context.sleep('1s')
+        await imports.cancel('1')
+        await expect(imports.result('1')).rejects.toThrow('cancelled')
+        expect([await index.result('busy'), [...undone]]).toEqual(['busy', ['own']])
+        expect((await imports.status('1'))?.unresolved ?? []).toEqual([])
+      },
+      effort(newest, crashing),
+    ))
 
   test('gets the failure of that run, and its result after a resume', () =>
     testWorkflow(async (context) => {

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { covering } from '../../../test/levels/level.ts'
 import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import type { Compatibility } from '../../core/contracts/world.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
@@ -52,10 +53,18 @@ describe.each([
       expect(await found()).not.toContain('pay: down')
     }))
 
-  test.each([
-    ['retry', 1],
-    ['skip', 0],
-  ] as const)("ends at an operator's %s, and is not called afterwards", (action, calls) =>
+  // In CI, the two kinds of step share these cases between them.
+  const isOwn = (_case: unknown, index: number): boolean => index % 2 === Number(body === refund)
+
+  test.each(
+    covering(
+      [
+        ['retry', 1],
+        ['skip', 0],
+      ] as const,
+      isOwn,
+    ),
+  )("ends at an operator's %s, and is not called afterwards", (action, calls) =>
     simulate(async (app) => {
       const { flow, provider } = await parkedRun(app)
       provider.isDown = false
@@ -67,11 +76,16 @@ describe.each([
     }),
   )
 
-  test.each([
-    ['without the setting', { compatibility: '0.4' }],
-    ['with parkAfter', { options: { parkAfter: 3 } }],
-    ['after a reject', { error: reject('down') }],
-  ] as const)('waits for an operator %s', (_name, given) =>
+  test.each(
+    covering(
+      [
+        ['without the setting', { compatibility: '0.4' }],
+        ['with parkAfter', { options: { parkAfter: 3 } }],
+        ['after a reject', { error: reject('down') }],
+      ] as const,
+      isOwn,
+    ),
+  )('waits for an operator %s', (_name, given) =>
     simulate(async (app) => {
       const { provider } = await parkedRun(app, given)
       await sleep(app.world, 6 * minute)

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { testWorkflow } from '../../testing/workflows/index.ts'
 import { QueueOverview } from '../queues/queue-overview.ts'
@@ -306,6 +307,6 @@ test.each([undefined, '0.6'] as const)(
         await sleep('2d')
         expect(begun.size).toBe(5)
       },
-      { compatibility, crashes: true },
+      { compatibility, crashes: effort(compatibility === '0.6', true) },
     ),
 )

@@ -2,9 +2,10 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { runSimCommand, type SimOptions, type SimSubject } from './sim-command.ts'
 
-const base: SimOptions = { seeds: '1', faults: 'none', jobs: '1', nodes: '3', seconds: '5' }
+const base: SimOptions = { seeds: '1', faults: 'none', jobs: '1', nodes: '3', seconds: effort('1', '5') }
 
 async function run(
   options: Partial<SimOptions> & { replication?: string; by?: string },

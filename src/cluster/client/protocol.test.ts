@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { KeyValue, WatchBatch } from '../../core/contracts/store.ts'
 import { maxFrameBytes } from '../../core/contracts/world.ts'
@@ -76,7 +77,7 @@ describe('frames of the protocol', () => {
           }
         }
       }),
-      { numRuns: 3_000 },
+      { numRuns: effort(500, 3_000) },
     )
   })
 

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import type { Connection, World } from '../../core/contracts/world.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import type { ClusterNode } from '../node/cluster-node.ts'
@@ -93,11 +94,13 @@ async function atRest(groups: number): Promise<Rest> {
   return rest ?? expect.fail('nothing was measured')
 }
 
-test('a hundred groups at rest write nothing, and share the frames of one', async () => {
+const many = effort(25, 100)
+
+test(`${many} groups at rest write nothing, and share the frames of one`, async () => {
   const alone = await atRest(0)
-  const crowd = await atRest(100)
+  const crowd = await atRest(many)
   expect(crowd.entries).toBe(0)
-  // One node leads one group; three nodes lead a hundred: so each pair has heartbeats both ways, and nothing else is more.
+  // One node leads one group; three nodes lead many: so each pair has heartbeats both ways, and nothing else is more.
   expect(alone.framesPerSecond).toBeGreaterThan(0)
   expect(crowd.framesPerSecond).toBeLessThan(alone.framesPerSecond * 3.5)
   expect(crowd.bytesPerSecond, 'in all, of all three nodes').toBeLessThan(40_000)

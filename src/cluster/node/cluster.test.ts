@@ -1,5 +1,6 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { byteStringFromText, bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import { operationsChannel, type TracedOperation, traceOperation } from '../../core/contracts/tracing.ts'
@@ -157,7 +158,7 @@ describe('cluster engine', () => {
     'of three nodes $dead die and $back return: writes go on within one and a half election timeouts',
     async ({ dead, back }) => {
       const tookMs: number[] = []
-      for (let seed = 1; seed <= 20; seed++) {
+      for (let seed = 1; seed <= effort(4, 20); seed++) {
         const cluster = new TestCluster(seed)
         await cluster.client(async (store, world) => {
           await store.txn({ then: [put('a', '1')] })

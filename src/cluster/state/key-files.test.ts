@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, test } from 'vitest'
-import { effort } from '../../../test/levels/level.ts'
+import { effort, seedsUpTo } from '../../../test/levels/level.ts'
 import { BTree } from '../../core/base/btree.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
 import type { Disk, StorageEngine } from '../../core/contracts/world.ts'
@@ -158,38 +158,35 @@ describe.each([
   ['the simulated engine', (): Disk => new MemoryEngines()],
   ['LevelDB', (): Disk => new NodeDisk(mkdtempSync(join(folder, 'disk-')))],
 ])('layers over %s', (_, newDisk) => {
-  test.each(Array.from({ length: effort(2, 40) }, (_, i) => i + 1))(
-    'equal a tree in memory, seed %i',
-    async (seed) => {
-      const random = new SeededRandom(seed)
-      const disk = newDisk()
-      let files = await openFiles(disk, true)
-      const twins = new Twins(random, files)
-      for (let round = 0; round < 8; round++) {
-        twins.work(random.pick([1, 12, 25]))
-        const frozen = [twins.layered.clone(), twins.tree.clone()] as const
-        let sealed = twins.layered.seal()
-        if (random.chance(0.3)) {
-          twins.work(4)
-          twins.layered.unseal(sealed)
-          sealed = twins.layered.seal()
-        }
-        const flushing = files.flush(sealed)
-        const prefetching = twins.prefetch()
-        twins.work(6)
-        await Promise.all([flushing, prefetching])
-        twins.work(2)
-        await files.flush(twins.layered.seal())
-        for (let i = 0; i < 5; i++) twins.compare(...frozen)
-        if (random.chance(0.7)) continue
-        await files.close()
-        files = await openFiles(disk, false)
-        twins.layered = new LayeredVersions({ versions: files.stored })
+  test.each(seedsUpTo(1, 40))('equal a tree in memory, seed %i', async (seed) => {
+    const random = new SeededRandom(seed)
+    const disk = newDisk()
+    let files = await openFiles(disk, true)
+    const twins = new Twins(random, files)
+    for (let round = 0; round < 8; round++) {
+      twins.work(random.pick([1, 12, 25]))
+      const frozen = [twins.layered.clone(), twins.tree.clone()] as const
+      let sealed = twins.layered.seal()
+      if (random.chance(0.3)) {
+        twins.work(4)
+        twins.layered.unseal(sealed)
+        sealed = twins.layered.seal()
       }
-      expect([...twins.layered.values()].map(text).join()).toBe([...twins.tree.values()].map(text).join())
+      const flushing = files.flush(sealed)
+      const prefetching = twins.prefetch()
+      twins.work(6)
+      await Promise.all([flushing, prefetching])
+      twins.work(2)
+      await files.flush(twins.layered.seal())
+      for (let i = 0; i < 5; i++) twins.compare(...frozen)
+      if (random.chance(0.7)) continue
       await files.close()
-    },
-  )
+      files = await openFiles(disk, false)
+      twins.layered = new LayeredVersions({ versions: files.stored })
+    }
+    expect([...twins.layered.values()].map(text).join()).toBe([...twins.tree.values()].map(text).join())
+    await files.close()
+  })
 })
 
 describe('keys on disk', () => {
@@ -271,7 +268,7 @@ describe('keys on disk', () => {
       let { files, layered } = first
       const tree = new BTree<string, KeyValue>()
       for (const kv of layered.values()) tree.set(kv.key, kv)
-      for (let round = 2; round < 40; round++) {
+      for (let round = 2; round < effort(14, 40); round++) {
         const [start, step] = [random.integer(-1_000, 9_000), random.pick([1, 1, 3, 60])]
         const kind = random.pick(['update', 'update', 'put', 'put', 'delete'])
         for (let i = start; i < start + 3_000; i += step) {

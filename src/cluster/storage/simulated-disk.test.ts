@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { Entry } from '../../protocols/raft/types.ts'
 import { SeededRandom, Simulation } from '../../testing/world/index.ts'
@@ -15,7 +16,7 @@ describe('on the simulated disk', () => {
   test.each(['torn', 'kept', 'lost'] as const)(
     'nothing acknowledged is lost when crashes leave writes %s',
     async (rule) => {
-      for (let seed = 1; seed <= 15; seed++) {
+      for (let seed = 1; seed <= effort(4, 15); seed++) {
         const simulation = new Simulation({ seed })
         const random = new SeededRandom(seed)
         let acknowledged = 0
@@ -51,7 +52,7 @@ describe('on the simulated disk', () => {
   test.each(['torn', 'kept', 'lost'] as const)(
     'a copy that leaves and comes back finds nothing of the one before but its vote and where its log had ended, when crashes leave writes %s',
     async (rule) => {
-      for (let seed = 1; seed <= 15; seed++) {
+      for (let seed = 1; seed <= effort(4, 15); seed++) {
         const simulation = new Simulation({ seed })
         const random = new SeededRandom(seed)
         let failure: unknown

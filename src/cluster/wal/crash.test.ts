@@ -365,7 +365,7 @@ describe('a crash at any point', () => {
           disk = new FaultDisk(disk.files())
         }
       }),
-      { numRuns: effort(200, 700) },
+      { numRuns: effort(70, 700) },
     )
   })
 })

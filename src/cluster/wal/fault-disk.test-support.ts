@@ -2,6 +2,7 @@ import { AlthingError } from '../../core/contracts/errors.ts'
 import type { Disk, DiskFile, World } from '../../core/contracts/world.ts'
 
 interface Inode {
+  /** Each change replaces this buffer, so `durable` can share it. */
   bytes: Buffer
   /** As of the last sync; what a crash that loses unsynced writes leaves. */
   durable: Buffer
@@ -153,12 +154,12 @@ class FaultFile implements DiskFile {
       await this.#write('writeDurably', offset, [bytes])
     })
     this.#disk.durableWrites.push({ path: this.#path, offset, length: bytes.length })
-    this.#inode.durable = Buffer.from(this.#inode.bytes)
+    this.#inode.durable = this.#inode.bytes
   }
 
   async sync(): Promise<void> {
     if (await this.#disk.change('sync', this.#path)) return never()
-    this.#inode.durable = Buffer.from(this.#inode.bytes)
+    this.#inode.durable = this.#inode.bytes
   }
 
   async truncate(size: number): Promise<void> {
@@ -194,7 +195,7 @@ class FaultFile implements DiskFile {
     torn.copy(bytes, offset)
     this.#inode.bytes = bytes
     if (!dies) return
-    if (operation === 'writeDurably') this.#inode.durable = Buffer.from(bytes)
+    if (operation === 'writeDurably') this.#inode.durable = bytes
     return never()
   }
 }

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import type { Entry } from '../../protocols/raft/types.ts'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'
 import { type LoneGroup, openLoneGroup } from '../storage/lone-group.test-support.ts'
@@ -197,7 +198,7 @@ describe('zeros laid ahead', () => {
       if (length !== mebibyte) return
       for (let turn = random.integer(0, 400); turn > 0; turn--) await Promise.resolve()
     }
-    const sizes = Array.from({ length: 24 }, () =>
+    const sizes = Array.from({ length: effort(12, 24) }, () =>
       random.integer(1, random.pick([100, 1_000_000, 3_000_000])),
     )
     for (const [i, size] of sizes.entries()) await storage.append({ entries: entries(i + 1, 1, size) })

@@ -2,6 +2,7 @@ import { EventEmitter, once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import * as theirs from 'bullmq'
 import { describe, expect, test, vi } from 'vitest'
+import { seedsUpTo } from '../../../test/levels/level.ts'
 import { type App, eventually, keysUnder, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { Althing } from '../../blocks/althing.ts'
 import { encodeRecord } from '../../blocks/queues/job-record.ts'
@@ -240,7 +241,7 @@ describe('a parent starts', () => {
       }
     }))
 
-  test.each([1, 2])(
+  test.each(seedsUpTo(1, 2))(
     'once, with every result, when its flow is sent twice and workers race and die (seed %i)',
     (seed) =>
       simulate(async (app, bed) => {

@@ -252,10 +252,11 @@ test.each(effort([1], [1, 2]))(
         await tree.delete(path)
       })
     })
-    await strike(simulation, 12_000)
-    await simulation.runUntil(13_500)
+    const faultsMs = effort(6_000, 12_000)
+    await strike(simulation, faultsMs)
+    await simulation.runUntil(faultsMs + 1_500)
     told.isOver = true
-    await simulation.runUntil(22_000)
+    await simulation.runUntil(faultsMs + 10_000)
 
     const { cversion, pzxid, created } = checkHistory(cluster.history(), told.wrong)
     expect(told.wrong).toEqual([])

@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { runToEnd } from '../base/run-to-end.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import type { KeyRange, Operation } from '../contracts/store.ts'
@@ -187,7 +188,7 @@ describe('the store model and a naive twin', () => {
         expectSameLeases(model, twin)
         expect([model.stats.bytes, model.quotaBytes]).toEqual([twin.bytes, twin.quotaBytes])
       }),
-      { numRuns: 300 },
+      { numRuns: effort(100, 300) },
     )
   })
 
@@ -202,7 +203,7 @@ describe('the store model and a naive twin', () => {
           expect(model.stats.bytes).toBe(twin.bytes)
         }
       }),
-      { numRuns: 60 },
+      { numRuns: effort(20, 60) },
     )
   })
 
@@ -231,7 +232,7 @@ describe('the store model and a naive twin', () => {
           hashOf.set(twin.canonical, hash)
         }
       }),
-      { numRuns: 150 },
+      { numRuns: effort(50, 150) },
     )
   })
 

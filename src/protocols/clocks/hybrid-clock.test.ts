@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'
 import {
   formatHybrid,
@@ -33,8 +34,8 @@ describe('hybrid logical clock (Kulkarni et al. 2014)', () => {
     expect(receive(at(10, 3), at(12, 5), 13)).toBe(at(13))
   })
 
-  test('theorem 1 and corollary 2: causes come before effects, and time stays within the skew of the clocks (200 random histories)', () => {
-    for (let seed = 1; seed <= 200; seed++) {
+  test('theorem 1 and corollary 2: causes come before effects, and time stays within the skew of the clocks, in random histories', () => {
+    for (let seed = 1; seed <= effort(30, 200); seed++) {
       const random = new SeededRandom(seed)
       const skewMs = 100
       let trueMs = 1_000_000

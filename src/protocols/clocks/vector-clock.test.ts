@@ -39,7 +39,7 @@ const clocks = counts.map((each) => VectorClock.of(each))
 
 describe('vector clock (Fidge 1988, Mattern 1989)', () => {
   test('says of any two events what happened: before, after, equal or concurrent', () => {
-    for (let seed = 1; seed <= effort(50, 200); seed++) {
+    for (let seed = 1; seed <= effort(10, 200); seed++) {
       const events = historyOf(seed)
       for (let i = 0; i < events.length; i++)
         for (let j = 0; j < events.length; j++)
@@ -124,8 +124,8 @@ describe('pruning of departed nodes', () => {
     return new Departures(nodes.map((node) => ({ node, finalCount: final.get(node) })))
   }
 
-  test('changes no answer: every pair of 300 random histories compares as before', () => {
-    for (let seed = 1; seed <= 300; seed++) {
+  test('changes no answer: every pair of random histories compares as before', () => {
+    for (let seed = 1; seed <= effort(20, 300); seed++) {
       const events = historyOf(seed, 30)
       const departures = departuresOf(events, ['b', 'a'])
       const pruned = events.map(({ stamp }) => VectorClock.decode(stamp.prune(departures).encode()))

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { ElectionCluster } from '../../testing/machines/election-cluster.ts'
 import { bullyCost, raftCost, ringCost } from '../../testing/machines/election-costs.ts'
 import { electionFaults, simulateElection } from '../../testing/machines/simulate-election.ts'
@@ -170,7 +171,7 @@ describe('what an election costs', () => {
     },
   )
 
-  test.each([5, 16, 64])(
+  test.each(effort([5, 16], [5, 16, 64]))(
     'ring, %i nodes, all begin: n(n + 1)/2 + n at worst, 3n - 1 at best, n·H(n) + n in the mean',
     (n) => {
       const members = Array.from({ length: n }, (_, place) => place + 1)

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'
 import { makeChain } from '../chain/chain.ts'
 import type { GroupView, MakeMachine } from '../machine.ts'
@@ -84,7 +85,7 @@ function runSeed(make: MakeMachine, seed: number): ScriptedGroup {
   return group
 }
 
-const seeds = Number(process.env['ALTHING_SYNC_SEEDS'] ?? 25)
+const seeds = Number(process.env['ALTHING_SYNC_SEEDS'] ?? effort(10, 25))
 
 describe.each([
   ['primary-backup', makePrimaryBackup],

@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { beforeAll, describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import xxhash from 'xxhash-wasm'
 import { HashRing } from './hash-ring.ts'
 import { createKeyHash, type KeyHash } from './key-hash.ts'
@@ -43,7 +44,7 @@ describe('key hash of short texts', () => {
       fc.property(texts, (text) => {
         expect(hash(text)).toBe(h32(text))
       }),
-      { numRuns: 2_000 },
+      { numRuns: effort(400, 2_000) },
     )
   })
 })
@@ -151,7 +152,7 @@ describe('hash ring', () => {
         ring.remove(owners[0] as string)
         expect(ring.owners(key, count - 1)).toEqual(owners.slice(1, count))
       }),
-      { numRuns: 50 },
+      { numRuns: effort(15, 50) },
     )
   })
 

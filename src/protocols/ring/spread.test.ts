@@ -1,4 +1,5 @@
 import { beforeAll, describe, expect, test } from 'vitest'
+import { covering } from '../../../test/levels/level.ts'
 import { HashRing } from './hash-ring.ts'
 import { jumpHash } from './jump-hash.ts'
 import { createKeyHash, type KeyHash } from './key-hash.ts'
@@ -99,7 +100,7 @@ test('the keys of each kind differ', () => {
   for (const { kind, keys } of kinds) expect([kind, new Set(keys).size]).toEqual([kind, keysPerKind])
 })
 
-describe.each(Object.entries(memberKinds))(
+describe.each(covering(Object.entries(memberKinds), (_, index) => index < 2))(
   'keys of every kind are spread evenly over members such as %s',
   (_example, nameOf) => {
     const members = (count: number): string[] => Array.from({ length: count }, (_, i) => nameOf(i))

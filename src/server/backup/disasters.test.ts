@@ -2,6 +2,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { covering } from '../../../test/levels/level.ts'
 import { exitCodeOf, formatGaps } from '../../cli/store/format-backup.ts'
 import { keepNewest, keptFileIn, nameIfIncomplete } from '../../cli/store/kept-backups.ts'
 import { trialRestore } from '../../cli/store/trial-restore.ts'
@@ -125,7 +126,9 @@ function scratch(): string {
 }
 
 test.each([
-  ...consensusProtocols.map((protocol) => ['another file', protocol] as const),
+  ...covering(consensusProtocols, (each) => each === 'raft').map(
+    (protocol) => ['another file', protocol] as const,
+  ),
   ['other flags', 'raft'] as const,
   ['an empty folder', 'raft'] as const,
 ])('a node that starts from other state serves nothing: %s, %s', (kind, protocol) =>

@@ -241,10 +241,8 @@ describe('the OpenAPI document', async () => {
     const $defs = JSON.parse(
       JSON.stringify(schemas).replaceAll('#/components/schemas/', '#/$defs/'),
     ) as Record<string, Readonly<Record<string, never>>>
-    for (const schema of all) {
-      const local = JSON.parse(
-        JSON.stringify(schema).replaceAll('#/components/schemas/', '#/$defs/'),
-      ) as object
+    for (const text of new Set(all.map((schema) => JSON.stringify(schema)))) {
+      const local = JSON.parse(text.replaceAll('#/components/schemas/', '#/$defs/')) as object
       expect(() => z.fromJSONSchema({ ...local, $defs })).not.toThrow()
     }
   })

@@ -1,6 +1,7 @@
 // A wrong request is answered in a few words, however large it is. What it costs to look at is counted where the lists are checked.
 import type { z } from 'zod'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { apiRoutes } from './http-app.ts'
 import type { HttpContext } from './http-context.ts'
 import { type HttpTestBed, openHttpTestBed } from './http-test-bed.test-support.ts'
@@ -33,7 +34,7 @@ const documents: readonly Taken[] = (await apiRoutes(context)).flatMap(({ method
 
 /** Documents with one kind of mistake each, as long as the route takes, within reason. */
 function* wrongDocuments({ bytesMax, fields }: Taken): Generator<unknown> {
-  const room = Math.min(bytesMax, 256 * 1_024) - 100
+  const room = Math.min(bytesMax, effort(16, 256) * 1_024) - 100
   const numbers = Array.from({ length: room / 2 }, () => 7)
   const record = Object.fromEntries(Array.from({ length: room / 12 }, (_, i) => [`k${i}`, 7]))
   const longName = { ['n'.repeat(room - 10)]: 7 }

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import type { Store, TxnRequest } from '../../core/contracts/store.ts'
@@ -131,7 +132,7 @@ describe('a migration', () => {
   })
 
   test('is taken up where it ended, again and again', async () => {
-    for (let seed = 1; seed <= 10; seed++)
+    for (let seed = 1; seed <= effort(3, 10); seed++)
       await withStores(async (from, to, world) => {
         for (let n = 0; n < 1_500; n++) await put(from, `before${n}`, String(n))
         const writes = writer(from, world)
@@ -158,7 +159,7 @@ describe('a migration', () => {
   })
 
   test('writes exactly once, though answers are lost and what was given up arrives late', async () => {
-    for (let seed = 1; seed <= 10; seed++)
+    for (let seed = 1; seed <= effort(3, 10); seed++)
       await withStores(async (from, to, world) => {
         const late: Promise<unknown>[] = []
         const txn = (request: TxnRequest): ReturnType<Store['txn']> => {

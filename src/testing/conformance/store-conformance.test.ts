@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { covering } from '../../../test/levels/level.ts'
 import { mistakes, withMembers } from './broken-stores.test-support.ts'
 import { type ConformanceReport, runConformance } from './run-conformance.ts'
 import { localCapabilities, simulate, simulatedBed } from './simulated-bed.test-support.ts'
@@ -22,20 +23,24 @@ describe('the conformance suite', () => {
     expect(report.passed.length + report.absent.length).toBe(cases.length)
   })
 
-  test.each(mistakes)('finds a store that $name', async ({ area, make }) => {
-    const ofArea = cases.filter((each) => each.area === area || each.area === 'declarations')
-    const report = await simulate((world) =>
-      runConformance(
-        ofArea,
-        simulatedBed(world, (store) => withMembers(store, make(store, world))),
-      ),
-    )
-    expect(failures(report)).not.toEqual([])
-    expect(
-      report.passed.length,
-      'it finds the mistake, and not a store that does nothing right',
-    ).toBeGreaterThan(0)
-  })
+  // CI takes the first mistake of each area.
+  test.each(covering(mistakes, (each) => each === mistakes.find(({ area }) => area === each.area)))(
+    'finds a store that $name',
+    async ({ area, make }) => {
+      const ofArea = cases.filter((each) => each.area === area || each.area === 'declarations')
+      const report = await simulate((world) =>
+        runConformance(
+          ofArea,
+          simulatedBed(world, (store) => withMembers(store, make(store, world))),
+        ),
+      )
+      expect(failures(report)).not.toEqual([])
+      expect(
+        report.passed.length,
+        'it finds the mistake, and not a store that does nothing right',
+      ).toBeGreaterThan(0)
+    },
+  )
 
   test('names each case once, and says of each that does not apply why', () => {
     const names = cases.map(({ area, name }) => `${area}: ${name}`)

@@ -8,7 +8,7 @@ import { simulateConsensus } from './simulate-consensus.ts'
 describe.for(consensusProtocols)('the machines of %s', (protocol) => {
   test('keep every invariant under all faults', () => {
     const sweep = new Sweep()
-    const seeds = effort(20, 80)
+    const seeds = effort(protocol === 'pbft' ? 8 : 20, 80)
     for (let seed = 1; seed <= seeds; seed++) sweep.add(simulateConsensus({ protocol, seed }))
     const { failed, faults, reached, entries } = sweep.summary()
     expect(failed.map(({ seed, violation }) => [seed, violation?.message])).toEqual([])

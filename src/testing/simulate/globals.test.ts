@@ -9,6 +9,7 @@ import timerPromises, { setInterval as every, scheduler, setTimeout as sleep } f
 import { promisify } from 'node:util'
 import { gzip, gzipSync } from 'node:zlib'
 import { describe, expect, test, vi } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { type Scenario, simulate } from './index.ts'
 import { failureOf, replayPlainService } from './scenarios.test-support.ts'
 
@@ -21,8 +22,8 @@ const readGlobals = (): unknown[] => [
 ]
 const realGlobals = readGlobals()
 
-test('a service that uses the globals directly gives the same log 1,000 times', async () => {
-  const log = (await replayPlainService(1_000)).join('\n')
+test('a service that uses the globals directly gives the same log each time', async () => {
+  const log = (await replayPlainService(effort(100, 1_000))).join('\n')
   expect(log).toMatch(/reporter: 18934\d{8} 2030-01-01T\S+ http:\/\/prices\/[\da-f-]{36} 0\.\d+/)
   expect(log).toContain('FAULT')
 })

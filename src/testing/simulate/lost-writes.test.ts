@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import { open } from '../../blocks/althing.ts'
 import { type Scenario, simulate } from './index.ts'
 
@@ -29,6 +30,6 @@ const recurring: Scenario = async (sim) => {
 }
 
 test('recurring work continues after a failover has lost its last writes', async () => {
-  const { faults } = await simulate(recurring, { seeds: 4, faults: ['failover'] })
+  const { faults } = await simulate(recurring, { seeds: effort(2, 4), faults: ['failover'] })
   expect(faults.failover).toBeGreaterThan(0)
 })

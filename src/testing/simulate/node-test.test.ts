@@ -32,12 +32,12 @@ import { failureOf, replayPlainService } from './support.js'
 
 const scenario = new URL('./scenario.js', import.meta.url)
 
-test('replays', () => replayPlainService(${effort(100, 1_000)}))
+test('replays', () => replayPlainService(${effort(10, 1_000)}))
 
 test('threads', async () => {
   process.env.MARK = 'first'
-  const parallel = await simulate(scenario, { seeds: 20, threads: 2 })
-  assert.deepEqual(parallel, await simulate(scenario, { seeds: 20, threads: 1 }))
+  const parallel = await simulate(scenario, { seeds: ${effort(6, 20)}, threads: 2 })
+  assert.deepEqual(parallel, await simulate(scenario, { seeds: ${effort(6, 20)}, threads: 1 }))
 })
 
 test('a failure in a thread', async () => {

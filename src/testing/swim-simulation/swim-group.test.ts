@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../test/levels/level.ts'
 import type { MemberState } from '../../protocols/membership/types.ts'
 import { SwimGroup, type SwimGroupOptions } from './swim-group.ts'
 
@@ -31,18 +32,21 @@ function allSee(group: SwimGroup, of: string, ...states: (MemberState | undefine
   return group.running.every((at) => at === of || states.includes(stateAt(group, at, of)))
 }
 
-describe('a group of 1,000 members', () => {
+const size = effort(200, 1_000)
+
+describe(`a group of ${size} members`, () => {
   test('finds a crash at every live member, suspects nobody else, and sends two messages a member and period', () => {
-    const { group, changes } = watched({ seed: 1, size: 1_000 })
+    const { group, changes } = watched({ seed: 1, size })
     group.runUntil(5_000)
     const before = group.sentCount
     group.runUntil(10_000)
-    expect((group.sentCount - before) / 5 / 1_000).toBeCloseTo(2, 1)
-    group.crash('m500')
-    expect(group.runUntilTrue(() => allSee(group, 'm500', 'failed'), 500, 60_000)).toBeDefined()
-    const others = changes.filter(({ of }) => of !== 'm500')
+    expect((group.sentCount - before) / 5 / size).toBeCloseTo(2, 1)
+    const victim = `m${size / 2}`
+    group.crash(victim)
+    expect(group.runUntilTrue(() => allSee(group, victim, 'failed'), 500, 60_000)).toBeDefined()
+    const others = changes.filter(({ of }) => of !== victim)
     expect(others).toEqual([])
-    expect(changes.filter(({ state }) => state === 'suspect')).toHaveLength(999)
+    expect(changes.filter(({ state }) => state === 'suspect')).toHaveLength(size - 1)
   })
 })
 

@@ -1,5 +1,6 @@
 import { pathToFileURL } from 'node:url'
 import { expect, test, type TestContext } from 'vitest'
+import { covering } from '../../levels/level.ts'
 import { TransactionService } from '../../../src/blocks/transactions/transaction-service.ts'
 import { reject, type WorkflowContext } from '../../../src/blocks/workflows/index.ts'
 import { simulate, sleep } from '../../../src/core/block/test-bed.test-support.ts'
@@ -75,11 +76,13 @@ test('a worker of 0.4 serves a plain resume, and the others wait for its upgrade
   })
 })
 
-test.for([
+const older = [
   ['0.5', '0.5', '3928da52'],
   ['0.5', undefined, '3928da52'],
   ['0.4', undefined, '5f4eb5b7'],
-] as const)(
+] as const
+
+test.for(covering(older, ([release]) => release === '0.5'))(
   "a worker of %s with the setting %s, beside one with '0.6', completes every run and runs each step once",
   async ([, compatibility, commit], context) => {
     const Old = await released(context, commit)

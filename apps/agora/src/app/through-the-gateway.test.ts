@@ -150,7 +150,7 @@ describe('agents behind the gateway', () => {
     socket.socket.terminate()
   })
 
-  test.each<[string, 'GET' | 'POST', unknown, number, string]>([
+  const wrongRequests: [string, 'GET' | 'POST', unknown, number, string][] = [
     ['/agents', 'POST', { handle: 'Ä', token: 'x'.repeat(20) }, 400, 'invalid-argument'],
     ['/agents', 'POST', { handle: 'ok', token: 'short' }, 400, 'invalid-argument'],
     ['/agents', 'POST', '{"handle":', 400, 'invalid-argument'],
@@ -165,9 +165,14 @@ describe('agents behind the gateway', () => {
     ['/agents/nobody', 'GET', undefined, 404, 'not-found'],
     ['/agents/%00', 'GET', undefined, 400, 'invalid-argument'],
     ['/nothing', 'GET', undefined, 404, 'not-found'],
-  ])('%s %s with %j is refused with %i %s', async (path, method, body, status, code) => {
+  ]
+
+  test('each wrong request is refused with its status and code', async () => {
     await join('ada')
-    expect(await call('ada', method, path, body)).toMatchObject({ status, json: { error: { code } } })
+    for (const [path, method, body, status, code] of wrongRequests)
+      expect
+        .soft(await call('ada', method, path, body), `${method} ${path} ${JSON.stringify(body)}`)
+        .toMatchObject({ status, json: { error: { code } } })
   })
 
   test('nobody acts for another', async () => {

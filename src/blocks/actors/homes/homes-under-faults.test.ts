@@ -1,11 +1,12 @@
 import { expect, test } from 'vitest'
+import { effort } from '../../../../test/levels/level.ts'
 import { simulateHomes } from './homes-under-faults.test-support.ts'
 
 const small = { hosts: 3, homes: 3, partitions: 6, callers: 6, seconds: 30 }
 const title = 'calls, tells and timers take effect once while partitions move and processes fail'
 
 test(title, async () => {
-  const { changes, moved } = await simulateHomes(1, small)
+  const { changes, moved } = await simulateHomes(1, { ...small, seconds: effort(12, 30) })
   expect(changes).toBeGreaterThan(100)
   expect(moved).toBeGreaterThan(5)
 })

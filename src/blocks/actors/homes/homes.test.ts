@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { effort } from '../../../../test/levels/level.ts'
 import {
   type App,
   eventually,
@@ -267,7 +268,7 @@ async function killMoverAt(nth: number): Promise<boolean> {
 
 test('a move survives a kill before any of its writes', async () => {
   let nth = 1
-  while (await killMoverAt(nth)) nth++
+  while (await killMoverAt(nth)) nth += effort(3, 1)
   expect(nth).toBeGreaterThan(20)
 })
 

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { seedsUpTo } from '../../../../test/levels/level.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { Membership } from '../../membership/membership.ts'
 import { openDatagramTransport } from '../../membership/membership-transport.ts'
@@ -56,7 +57,7 @@ class Bed {
   }
 }
 
-test.each([1, 2, 3, 4, 5, 6])('members agree after all faults have healed: seed %i', async (seed) => {
+test.each(seedsUpTo(2, 6))('members agree after all faults have healed: seed %i', async (seed) => {
   const bed = new Bed(seed)
   const { simulation } = bed
   const injector = new FaultInjector(simulation, {

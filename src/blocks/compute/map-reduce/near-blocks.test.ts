@@ -94,11 +94,13 @@ test('map tasks run where their blocks lie, and read them there', async () => {
   expect(near.localReads).toBeGreaterThan(0.75)
 })
 
-test('without the preference, half of the blocks cross the network: three of six nodes hold each', async () => {
+test('without the preference, half of the blocks cross the network: three of six nodes hold each', {
+  tags: 'long',
+}, async () => {
   expect((await jobOn({ isNamed: false })).localReads).toBeLessThan(0.7)
 })
 
-test('tasks that have outlasted their wait still run near their blocks', async () => {
+test('tasks that have outlasted their wait still run near their blocks', { tags: 'long' }, async () => {
   expect((await jobOn({ isNamed: true, localityWait: 0 })).local).toBeGreaterThan(0.8 * blocks)
 })
 

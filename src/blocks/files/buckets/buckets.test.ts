@@ -1,5 +1,6 @@
 import { buffer, text } from 'node:stream/consumers'
 import { describe, expect, test } from 'vitest'
+import { seedsUpTo } from '../../../../test/levels/level.ts'
 import { byteStringFromText } from '../../../core/base/bytes.ts'
 import type { FileService } from '../file-service.ts'
 import { patterned, replacing, withFiles } from '../files.test-support.ts'
@@ -37,7 +38,7 @@ function flatNames(keys: Iterable<string>, { prefix, delimiter, after }: Listing
 }
 
 describe('the tree as buckets', () => {
-  test.each([1, 2])('lists and forgets keys as a flat bucket does (seed %i)', (seed) =>
+  test.each(seedsUpTo(1, 2))('lists and forgets keys as a flat bucket does (seed %i)', (seed) =>
     withFiles(async ({ files, world }) => {
       const buckets = await bucketsOf(files)
       const pick = <T>(...items: T[]): T => items[Math.floor(world.random.float() * items.length)] as T

@@ -3,6 +3,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { connect } from 'node:net'
 import { Agent, request as send } from 'undici'
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../../test/levels/level.ts'
 import { WebSocket, WebSocketServer } from 'ws'
 import { createDeferred } from '../../../core/base/deferred.ts'
 import type { HttpProxyServer } from '../../../core/contracts/http.ts'
@@ -92,7 +93,7 @@ describe.each(wires)('requests and replies over $name', (wire) => {
   })
 
   test('a reader that stops reading stops the writer', async () => {
-    const total = 256 * 1024 * 1024
+    const total = effort(80, 256) * 1024 * 1024
     let written = 0
     const address = await upstream((request, response) => {
       if (request.url === '/other') {

@@ -1,4 +1,5 @@
 import { beforeAll, describe, expect, test } from 'vitest'
+import { seedsUpTo } from '../../../../test/levels/level.ts'
 import { createKeyHash, type KeyHash } from '../../../protocols/ring/key-hash.ts'
 import { LoadShedding, priorities, type Priority } from './load-shedding.ts'
 
@@ -91,7 +92,7 @@ describe('requests are refused by priority as replies slow down', () => {
     { serviceMs: 5, servers: 4, load: 2, targetMs: 200 },
     { serviceMs: 100, servers: 40, load: 3, targetMs: 300 },
   ])('the lowest first, without swinging: $load times what $servers servers can do', (service) => {
-    for (const seed of [1, 2, 3]) {
+    for (const seed of seedsUpTo(1, 3)) {
       const settled = simulate(service, seed).slice(10)
       const shares = priorities.map((priority) => servedShare(settled, priority))
       expect(shares).toEqual(shares.toSorted((a, b) => a - b))

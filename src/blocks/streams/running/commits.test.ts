@@ -1,5 +1,6 @@
 // The commit through a log's own transactions, on a model of them that fails at each step. test/processes/streams-kafka.test.ts has the real broker.
 import { expect, test } from 'vitest'
+import { seedsUpTo } from '../../../../test/levels/level.ts'
 import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { Log, NativeTransactions } from '../../../core/contracts/log.ts'
 import { pause, pollUntil } from '../../../core/contracts/waiting.ts'
@@ -92,7 +93,7 @@ async function countsOf({ topics, world }: Althing, total: number): Promise<unkn
 
 const upTo = (length: number) => Array.from({ length }, (_, i) => i + 1)
 
-test.each([1, 2, 3])(
+test.each(seedsUpTo(1, 3))(
   'each event counts once, through failed commits, former owners and a savepoint (%i)',
   (seed) =>
     onBroker(seed, async (althing, broker) => {

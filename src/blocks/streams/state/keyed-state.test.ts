@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { effort } from '../../../../test/levels/level.ts'
 import { MemoryFiles } from '../../../cluster/snapshots/memory-files.ts'
 import { FolderShelf } from './folder-shelf.ts'
 import { type Cell, KeyedState, valueAt } from './keyed-state.ts'
@@ -91,7 +92,7 @@ test('is a sorted map, through checkpoints, merges, evictions and crashes', asyn
       await owner.start()
       expect(await owner.disk.list('shelf')).toHaveLength(owner.saved.runs.length)
     }),
-    { numRuns: 150 },
+    { numRuns: effort(40, 150) },
   )
 })
 

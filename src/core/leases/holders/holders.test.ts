@@ -263,7 +263,7 @@ test.each(effort([1], [1, 2, 3, 4, 5, 6]))(
         fleet.spawn(name, { host: name.slice(0, 1), connections }, contend(name)),
       )
       await sleep(world, 3_000)
-      for (let round = 0; round < 18; round++) {
+      for (let round = 0; round < effort(6, 18); round++) {
         await sleep(world, world.random.integer(0, 3_000))
         await eventually(world, () => expect(held.size).toBe(1), 150_000)
         const victim = processes.find(({ name }) => held.has(name)) as SimulatedProcess

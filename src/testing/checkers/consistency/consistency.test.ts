@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { effort } from '../../../../test/levels/level.ts'
 import type { JsonValue } from '../../../core/base/json-value.ts'
 import type { Operation } from '../../history/operation.ts'
 import { SeededRandom } from '../../world/seeded-random.ts'
@@ -126,7 +127,7 @@ describe('the checkers of consistency levels', () => {
   test('each agrees with its definition on random histories', () => {
     const random = new SeededRandom('levels')
     const kinds = new Set<string>()
-    for (let round = 0; round < 800; round++) {
+    for (let round = 0; round < effort(300, 800); round++) {
       const operations = drawHistory(random)
       const ofKey = (key: string) => operations.flatMap((each) => projected(each, key))
       const due = {

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { seedsUpTo } from '../../../../../test/levels/level.ts'
 import type { Blobs } from '../../../../core/contracts/blobs.ts'
 import { type AlthingError, isAlthingError } from '../../../../core/contracts/errors.ts'
 import { pause } from '../../../../core/contracts/waiting.ts'
@@ -93,7 +94,7 @@ class Ledger {
 }
 
 describe('blobs in a folder', () => {
-  test.each([1, 2])(
+  test.each(seedsUpTo(1, 2))(
     'keep what was acknowledged or read, whole, through crashes at any moment: seed %i',
     async (seed) => {
       const simulation = new Simulation({ seed })
