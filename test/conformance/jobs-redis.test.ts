@@ -6,8 +6,9 @@ import { openRedisStore } from '../../src/blocks/open-outside-stores.ts'
 import { addScript } from '../../src/blocks/queues/adapters/redis/scripts/run.ts'
 import { type KeySpan, prefixRange } from '../../src/core/base/bytes.ts'
 import { putJson } from '../../src/core/block/key-operations.ts'
-import type { JobStore } from '../../src/core/contracts/job-store.ts'
+import type { JobCommand, JobStore, StoredJob } from '../../src/core/contracts/job-store.ts'
 import { placeOf } from '../../src/engines/redis/place.ts'
+import { SeededRandom } from '../../src/testing/world/seeded-random.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
 import { waitFor } from '../levels/wait-for.ts'
@@ -220,7 +221,62 @@ describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
       )
     }
     expect(await play(s)).toBe(await play(new Scene(s.store, s.jobs, 'other'), prefixRange('none/')))
-    expect(await server.command('info', 'commandstats')).toContain('cmdstat_zpopmin:calls=3,')
+    expect(await server.command('info', 'commandstats')).toContain('cmdstat_zpopmin:calls=2,')
+  })
+
+  test('the short path of an end, an add and a claim leaves what the general one does', async () => {
+    const { server, s } = await start()
+    const uuid = (n: number) => `01a2cb2d-42f9-778d-8574-${String(n).padStart(12, '0')}`
+    const play = async (scene: Scene, isPlain: boolean) => {
+      const { queue, jobs } = scene
+      await scene.add('first')
+      const following = await scene.follow()
+      const random = new SeededRandom(1)
+      const one = <T>(...choices: T[]) => choices[random.integer(0, choices.length - 1)] as T
+      const seen: unknown[] = []
+      const held: StoredJob[] = []
+      for (let round = 0; round < 200; round++) {
+        const commands: JobCommand[] = []
+        const job = one(true, true, true, false) ? held.shift() : undefined
+        if (job !== undefined) {
+          const stale = one(...Array<undefined>(6).fill(undefined), { ifDelivery: 1 }, { ifVersion: 1 })
+          if (stale !== undefined) held.push(job)
+          const expected = { ifDelivery: job.delivery, ifVersion: job.version, ...stale }
+          const texts = { body: one('', 'ü', undefined), note: one('', 'é', undefined), event: one('ß', undefined) }
+          commands.push(scene.changing({ id: job.id, state: one('removed', 'completed'), ...expected, ...texts }))
+        }
+        const id = one(uuid(round), uuid(round), uuid(round - 1), `order-${round}`)
+        if (one(true, false)) commands.push(scene.adding({ id, body: one('', `é${round}`) }))
+        else if (one(true, false, false)) await scene.add({ id: uuid(1_000 + round), body: 'b', note: 'n' })
+        if (job === undefined || one(true, true, true, false))
+          commands.push({ type: 'claim', queue, worker: 'w', most: 5 })
+        const stepOf = (command: JobCommand) => ({
+          commands: [command],
+          unlessKeysIn: isPlain && command.type !== 'add' ? undefined : prefixRange('none/'),
+        })
+        const outcomes = await jobs.run(commands.map(stepOf))
+        const replies = outcomes.flatMap((each) => (each.refused === undefined ? each.replies : []))
+        for (const reply of replies) if (reply.type === 'claim') held.push(...reply.jobs)
+        seen.push(replies, await scene.status(), await scene.get(job?.id ?? id))
+        seen.push(await scene.listed('active', { worker: 'w' }), await scene.listed('active'))
+      }
+      seen.push(await jobs.list(queue, { state: 'completed', limit: 200 }), await following.end())
+      for (const [size, part] of [['hlen', 'jobs'], ['hlen', 'texts'], ['zcard', 'ids'], ['zcard', 'held']] as const)
+        seen.push(await server.command(size, `{althing}:queues/${queue}/${part}`))
+      const varies = /Ms$|version|delivery|oken|fence|position/
+      return JSON.stringify(seen, (name, value) => (varies.test(name) ? [value].flat().map(Boolean) : value), 1)
+    }
+    const general = await play(new Scene(s.store, s.jobs, 'other'), false)
+    expect(await server.command('info', 'commandstats')).not.toMatch(/cmdstat_hexists:calls=\d\d/)
+    expect(await play(s, true)).toBe(general)
+    expect(await server.command('info', 'commandstats')).toMatch(/cmdstat_hexists:calls=\d\d+,/)
+  })
+
+  test('a job that its own commit handed to a worker reports its end to those who wait for it', async () => {
+    const { althing } = await start()
+    const queue = althing.queues.open<number, number>('doubles')
+    queue.process(({ data }) => 2 * data)
+    for (let n = 1; n <= 5; n++) expect(await (await queue.add(n)).result()).toBe(2 * n)
   })
 
   test('a delivery from before a loss of data cannot end a new job of its id', async () => {

@@ -14,6 +14,7 @@ import { hexOf, txnJson } from '../../../../engines/postgres/command-json.ts'
 import { boundsOf } from '../../../../engines/postgres/key-bounds.ts'
 import { idlePlaces } from '../../model/idle-workers.ts'
 import { guardedRange } from '../guarded-range.ts'
+import { heldEndState } from '../plain-job.ts'
 import { limits } from '../../../../engines/postgres/server-settings.ts'
 import { type ClaimColumns, type JobJson, jobOf, jobsOfColumns } from './job-json.ts'
 import { jobKey, queueOfKey } from './sql/store-keys.ts'
@@ -164,26 +165,7 @@ function partsOf(command: JobCommand): JobCommand[] {
   return parts
 }
 
-const endFields = new Set(['id', 'state', 'ifDelivery', 'ifVersion', 'ifState', 'event', 'body', 'note'])
-
-/** Of changes that only complete, or only remove, jobs under their deliveries. */
-export function heldEndState(changes: readonly JobChange[]): 'removed' | 'completed' | undefined {
-  const state = changes[0]?.state
-  if (state !== 'removed' && state !== 'completed') return undefined
-  for (const change of changes) {
-    if (
-      change.state !== state ||
-      change.ifDelivery === undefined ||
-      change.ifState?.includes('active') === false
-    )
-      return undefined
-    for (const field in change)
-      if (!endFields.has(field) && change[field as keyof JobChange] !== undefined) return undefined
-  }
-  return state
-}
-
-/** The short form of such a command. */
+/** The short form of a command that only ends held jobs. */
 function heldEnds(command: JobCommand): object | undefined {
   if (command.type !== 'change') return undefined
   const type = heldEndState(command.changes)

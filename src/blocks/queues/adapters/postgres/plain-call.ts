@@ -1,35 +1,26 @@
 // The client's side of `sql/plain-calls.ts` and `sql/direct-start.ts`.
-import type { JobChange, JobCommand, JobStep, JobToAdd } from '../../../../core/contracts/job-store.ts'
+import type { JobChange, JobStep, JobToAdd } from '../../../../core/contracts/job-store.ts'
 import { hexOf } from '../../../../engines/postgres/command-json.ts'
 import { boundsOf } from '../../../../engines/postgres/key-bounds.ts'
 import { guardedRange } from '../guarded-range.ts'
-import { isPlainJob } from '../plain-job.ts'
-import { heldEndState, jobsPerPart } from './job-steps.ts'
+import { heldEndState, isPlainJob, usualCall } from '../plain-job.ts'
+import { jobsPerPart } from './job-steps.ts'
 import { offersMark } from './sql/offers.ts'
 import { queueOfKey } from './sql/store-keys.ts'
 
-/** The arguments of `run_plain_jobs` behind the queue. `undefined` unless the steps are at most an end, an add and a claim, in this order. */
+/** The arguments of `run_plain_jobs` behind the queue. `undefined` unless it can take the steps. */
 export function plainValues(steps: readonly JobStep[]): unknown[] | undefined {
-  let at = 0
-  const take = <Type extends JobCommand['type']>(type: Type): (JobCommand & { type: Type }) | undefined => {
-    const { commands = [], isAtomic, txn, unlessKeysIn } = steps[at] ?? {}
-    if (commands.length !== 1 || commands[0]?.type !== type) return undefined
-    if (isAtomic === true || txn !== undefined || (unlessKeysIn !== undefined && type !== 'add'))
-      return undefined
-    at += 1
-    return commands[0] as JobCommand & { type: Type }
-  }
-  const ends = take('change')?.changes
-  const adding = steps[at]
-  const jobs = take('add')?.jobs
-  const claim = take('claim')
-  if (at < steps.length || (ends && !heldEndState(ends)) || (jobs && !arePlain(jobs))) return undefined
+  const call = usualCall(steps)
+  if (call === undefined) return undefined
+  const { end, add, claim } = call
+  const jobs = add?.jobs
+  if (jobs !== undefined && jobs.length > jobsPerPart) return undefined
   if (claim && !(Number.isInteger(claim.most) && claim.most <= jobsPerPart)) return undefined
   return [
-    ...endValues(ends),
+    ...endValues(end?.changes),
     jobs?.map(({ id }) => id),
     jobs?.map(({ body }) => body),
-    ...guardValues(adding),
+    ...guardValues(add && steps[end === undefined ? 0 : 1]),
     claim?.wantsOffers ? claim.worker + offersMark : claim?.worker,
     claim?.most,
   ]
@@ -61,10 +52,6 @@ function endValues(ends: readonly JobChange[] | undefined): unknown[] {
     kept?.map(({ body }) => body),
     kept?.map(({ note }) => note),
   ]
-}
-
-function arePlain(jobs: readonly JobToAdd[]): boolean {
-  return jobs.length > 0 && jobs.length <= jobsPerPart && jobs.every(isPlainJob)
 }
 
 /** Whether the steps of one queue add a keyed job with a transaction and then claim, as a workflow's start does. A worker may remove one job first. */

@@ -25,7 +25,7 @@ import { jobPresenceKey } from '../../../../engines/redis/scripts/job-keys.ts'
 import { Channels } from '../../../../engines/redis/channels.ts'
 import { eventsOf, jobsOf, type RawStatus, type RawStepReply, statusOf, stepReplyOf } from './replies.ts'
 import { readScript } from './scripts/read.ts'
-import { atomicJobsMax, plainAddOf, stepArgs, stepBatches, type StepsCall } from './steps.ts'
+import { atomicJobsMax, isPlainTurn, plainAddOf, stepArgs, stepBatches, type StepsCall } from './steps.ts'
 
 /** Of one script: the whole server waits for it. */
 const pageJobsMax = 10_000
@@ -57,7 +57,8 @@ export class RedisJobs implements JobStore {
   async run(steps: readonly JobStep[], options: CallOptions = {}): Promise<JobStepReply[]> {
     const add = steps.length === 1 ? plainAddOf(steps[0] as JobStep) : undefined
     if (add !== undefined) return [this.#replyOf(steps[0], (await this.#runs.submit(add, options))[0])]
-    const encoded = steps.map((step) => stepArgs(step, this.#options.reserveShare))
+    const isPlain = isPlainTurn(steps)
+    const encoded = steps.map((step) => stepArgs(step, this.#options.reserveShare, isPlain))
     const sent = encoded.filter((each) => Array.isArray(each))
     const raw = await this.#runs.submit([String(sent.length), ...flattened(sent, (args) => args)], options)
     let next = 0

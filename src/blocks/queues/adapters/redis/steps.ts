@@ -11,7 +11,7 @@ import type { RedisArgument } from '../../../../engines/redis/library.ts'
 import type { Place } from '../../../../engines/redis/place.ts'
 import type { ScriptCall } from '../../../../engines/redis/redis-connection.ts'
 import { guardedRange } from '../guarded-range.ts'
-import { isPlainJob } from '../plain-job.ts'
+import { isPlainJob, usualCall } from '../plain-job.ts'
 import type { RawStepReply } from './replies.ts'
 import { addScript, runScript } from './scripts/run.ts'
 import { queueReserve } from '../../queue-reserve.ts'
@@ -65,7 +65,11 @@ export function stepBatches(
 }
 
 /** The commands as JSON; the share of the reserve and flags; the range; the transaction. Or why the step cannot be sent. */
-export function stepArgs(step: JobStep, reserveShare: ReserveShare): RedisArgument[] | AlthingError {
+export function stepArgs(
+  step: JobStep,
+  reserveShare: ReserveShare,
+  isPlain: boolean,
+): RedisArgument[] | AlthingError {
   const { commands, isAtomic = false } = step
   const unlessKeysIn = guardedRange(step)
   const txn = step.txn && ({ ...step.txn, type: 'txn', else: [] } as const)
@@ -78,20 +82,18 @@ export function stepArgs(step: JobStep, reserveShare: ReserveShare): RedisArgume
   }
   return [
     json,
-    `${shareOf(step, reserveShare) ?? ''} ${isAtomic ? 'a' : ''}${unlessKeysIn ? 'k' : ''}${txn ? 't' : ''}${isPlainClaim(step) ? 'p' : ''}`,
+    `${shareOf(step, reserveShare) ?? ''} ${isAtomic ? 'a' : ''}${unlessKeysIn ? 'k' : ''}${txn ? 't' : ''}${isPlain ? 'p' : ''}`,
     ...(unlessKeysIn === undefined ? [] : boundArgs(unlessKeysIn)),
     ...(txn === undefined ? [] : txnArgs(txn)),
   ]
 }
 
-/** See `scripts/plain-calls.ts`. */
-function isPlainClaim({ commands }: JobStep): boolean {
-  return (
-    commands.length === 1 &&
-    commands[0]?.type === 'claim' &&
-    commands[0].most >= 1 &&
-    !commands[0].wantsOffers
-  )
+/** Whether the steps are at most the end of one job, an add of one, and a claim that can take it. See `scripts/plain-calls.ts`. */
+export function isPlainTurn(steps: readonly JobStep[]): boolean {
+  const { end, add, claim } = usualCall(steps) ?? {}
+  if (end !== undefined && end.changes.length > 1) return false
+  if (claim === undefined) return end !== undefined && add === undefined
+  return claim.most >= 1 && !claim.wantsOffers && (add === undefined || add.jobs.length === 1)
 }
 
 /** `undefined` unless the step only adds one plain job that {@link stepArgs} would accept. */

@@ -6,7 +6,7 @@ import { claiming } from './claiming.ts'
 import { commands, upkeep } from './commands.ts'
 import { eventBytesMax, layout } from './layout.ts'
 import { offers } from './offers.ts'
-import { plainAdd, plainClaim } from './plain-calls.ts'
+import { plainAdd, plainTurn } from './plain-calls.ts'
 import { rates, turns } from './turns.ts'
 
 const begin = String.raw`
@@ -145,7 +145,7 @@ if mustRemember or revision > before then remember(answer) end
 return answer
 `
 
-const general = [timekeeping, room, begin, plainClaim, layout, rates, turns, commands, offers, main]
+const general = [timekeeping, room, begin, plainTurn, layout, rates, turns, commands, offers, main]
 
 /**
  * The waiting calls of one client. As in the store's own batches, a repeat is answered from the session, and after much work the script answers only the first calls.
