@@ -34,6 +34,7 @@ import { benchOverload } from './areas/overload.ts'
 import { benchProtocols } from './areas/protocols.ts'
 import { benchQueue } from './areas/queue.ts'
 import { benchQueueSize } from './areas/queue-size.ts'
+import { benchQueueSql } from './areas/queue-sql.ts'
 import { benchScale } from './areas/scale.ts'
 import { benchScaleOut } from './areas/scale-out.ts'
 import { benchShards } from './areas/shards.ts'
@@ -104,6 +105,7 @@ function run(options: BenchOptions, print: (text: string) => void): Promise<Area
   if (area === 'redis') return benchRedis(options, print)
   if (area === 'cache-size') return benchCacheSize(print)
   if (area === 'queue-size') return benchQueueSize(options, print)
+  if (area === 'queue-sql') return benchQueueSql(options, print)
   if (area === 'map-reduce') return benchMapReduce(print)
   if (area === 'transactions') return benchTransactions(options, print)
   if (area === 'workflows') return benchWorkflows(options, print)

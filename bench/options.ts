@@ -20,6 +20,7 @@ export const areas = [
   'lock',
   'queue',
   'queue-size',
+  'queue-sql',
   'topic',
   'topic-size',
   'kafka',
@@ -229,6 +230,7 @@ Areas
   lock                acquire and release: three members beside etcd's lock, and the embedded engine beside redlock on one Redis
   queue               jobs added and done: Redis, embedded and three members beside BullMQ; PostgreSQL beside pg-boss and graphile-worker
   queue-size          rate, first job and a worker's memory while millions wait (--jobs N); with --minutes N, decay over a long run
+  queue-sql           designs for draining a backlog on PostgreSQL, in bare SQL
   topic               batches, single messages, consumption and delay: embedded, one node and three beside Redis Streams and NATS
   topic-size          10 million messages (10 GiB) on one node: memory, restart, and what a reader from the start costs the others
   kafka               the load of topic on a Kafka broker, beside the bare client
