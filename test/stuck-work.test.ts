@@ -66,6 +66,16 @@ test('a silent handler is named but not stopped, until it shows life or is cance
     expect(await stuck(app)).toEqual([])
   }))
 
+test('under 0.5, a long job is not reported', () =>
+  simulate(async (app) => {
+    const lines: string[] = []
+    const queue = client(app, lines, '0.5').queues.open('uploads')
+    await queue.add('slow')
+    queue.process(never)
+    await sleep(app.world, 6 * minute)
+    expect([await stuck(app), lines]).toEqual([[], []])
+  }))
+
 test('a long cron run is named if it holds up later ones, and has no timeout', () =>
   simulate(async (app) => {
     const { cron } = client(app)

@@ -41,7 +41,8 @@ const tables = (jobs: number): string => `
 function ending({ omitsEvents, packsEnds }: Design, keepsResults: boolean): string {
   const held = `(select unnest(p_ended) as id) c where name = any(array['1/' || id]) and state = 4`
   const events = omitsEvents ? 'null' : `array_agg(id || '/4/5/1/')`
-  if (!keepsResults) return `with ended as (delete from jobs using ${held} returning id) select ${events} into v_events from ended;`
+  if (!keepsResults)
+    return `with ended as (delete from jobs using ${held} returning id) select ${events} into v_events from ended;`
   if (packsEnds)
     return `with ended as (delete from jobs using ${held} returning id, body),
         packed as (insert into results (ids, bodies) select array_agg(id), array_agg(body) from ended returning number)
@@ -90,13 +91,17 @@ export async function drainRate(url: string, design: Design, drain: Drain): Prom
   const work = async (): Promise<number> => {
     let [done, ids] = [0, [] as string[]]
     do {
-      const { rows } = await pool.query<{ ids: string[] | null }>('select to_json(ids) as ids, bodies from turn($1)', [ids])
+      const { rows } = await pool.query<{ ids: string[] | null }>(
+        'select to_json(ids) as ids, bodies from turn($1)',
+        [ids],
+      )
       ids = rows[0]?.ids ?? []
       done += ids.length
     } while (ids.length > 0)
     return done
   }
-  const onEach = <T>(run: () => Promise<T>): Promise<T[]> => Promise.all(Array.from({ length: drain.connections }, run))
+  const onEach = <T>(run: () => Promise<T>): Promise<T[]> =>
+    Promise.all(Array.from({ length: drain.connections }, run))
   try {
     await pool.query(tables(drain.jobs) + turn(design, drain.keepsResults))
     await pool.query('vacuum analyze jobs')

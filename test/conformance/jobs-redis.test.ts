@@ -242,8 +242,14 @@ describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
           const stale = one(...Array<undefined>(6).fill(undefined), { ifDelivery: 1 }, { ifVersion: 1 })
           if (stale !== undefined) held.push(job)
           const expected = { ifDelivery: job.delivery, ifVersion: job.version, ...stale }
-          const texts = { body: one('', 'ü', undefined), note: one('', 'é', undefined), event: one('ß', undefined) }
-          commands.push(scene.changing({ id: job.id, state: one('removed', 'completed'), ...expected, ...texts }))
+          const texts = {
+            body: one('', 'ü', undefined),
+            note: one('', 'é', undefined),
+            event: one('ß', undefined),
+          }
+          commands.push(
+            scene.changing({ id: job.id, state: one('removed', 'completed'), ...expected, ...texts }),
+          )
         }
         const id = one(uuid(round), uuid(round), uuid(round - 1), `order-${round}`)
         if (one(true, false)) commands.push(scene.adding({ id, body: one('', `é${round}`) }))
@@ -261,10 +267,19 @@ describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
         seen.push(await scene.listed('active', { worker: 'w' }), await scene.listed('active'))
       }
       seen.push(await jobs.list(queue, { state: 'completed', limit: 200 }), await following.end())
-      for (const [size, part] of [['hlen', 'jobs'], ['hlen', 'texts'], ['zcard', 'ids'], ['zcard', 'held']] as const)
+      for (const [size, part] of [
+        ['hlen', 'jobs'],
+        ['hlen', 'texts'],
+        ['zcard', 'ids'],
+        ['zcard', 'held'],
+      ] as const)
         seen.push(await server.command(size, `{althing}:queues/${queue}/${part}`))
       const varies = /Ms$|version|delivery|oken|fence|position/
-      return JSON.stringify(seen, (name, value) => (varies.test(name) ? [value].flat().map(Boolean) : value), 1)
+      return JSON.stringify(
+        seen,
+        (name, value) => (varies.test(name) ? [value].flat().map(Boolean) : value),
+        1,
+      )
     }
     const general = await play(new Scene(s.store, s.jobs, 'other'), false)
     expect(await server.command('info', 'commandstats')).not.toMatch(/cmdstat_hexists:calls=\d\d/)

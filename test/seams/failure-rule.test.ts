@@ -167,7 +167,7 @@ test.each([
   ['tell', [2, 1, 1]],
   ['task', [2, 1, 1]],
   ['policy', [1, 1, 2, 1]],
-  ['relay', [2, 2, 'many', 'many']],
+  ['relay', [2, 1, 'many', 'many']],
 ])('under 0.5, a %s keeps its older rule, but loses no message', async (block, calls) => {
   const given = [
     failureOf('stripe', 400),

@@ -73,7 +73,8 @@ export function queueSettings(options: QueueSettingsOptions = {}, setting: Setti
   for (const each of [rate, perKey?.rate]) checkOptionNames(setting, each, ['max', 'per'])
   checkOptionNames(setting, options.results ?? {}, ['for', 'max', 'most', 'data'], 'warn')
   const data = options.results?.data
-  if (data !== undefined && typeof data !== 'boolean')
+  // Without a setting, 0.5 ignored this name.
+  if (typeof data !== 'boolean' && newOption(setting, 'results.data', data) !== undefined)
     throw invalidArgument('results.data', data, 'true or false')
   const keepFor = newOption(setting, 'keepFor', options.keepFor)
   const results = withDefaults(
@@ -98,7 +99,7 @@ export function queueSettings(options: QueueSettingsOptions = {}, setting: Setti
           ? durationArgument('results.for', results.for)
           : durationArgument('keepFor', keepFor),
       most: wholeNumber(`results.${maxName(options.results)}`, results.most, 0, most),
-      data,
+      data: typeof data === 'boolean' ? data : undefined,
     },
   }
 }

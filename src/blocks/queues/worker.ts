@@ -146,7 +146,7 @@ export class JobWorker<Payload = unknown> {
       },
       onServe: (member) => {
         this.#interop.serve(member.signal)
-        if (isWatched && options.timeoutMs === undefined)
+        if (isWatched && options.timeoutMs === undefined && !keeps(link.world, 'silent-jobs'))
           this.#silent = new SilentJobs(link, parts.program, member.signal)
         this.#upkeep = startUpkeep(link, member, settings, this.#repeats)
       },

@@ -51,8 +51,8 @@ async function init(options: Typed<typeof takes>): Promise<void> {
   const name = packageNameOf(basename(path))
   const althing = folder.installedFrom ?? `file:${archive}`
   const files = new Map<string, string | Uint8Array>(serviceFiles({ name, template, framework, althing }))
-  // The user's own instructions for coding assistants are no reason to refuse the folder.
-  if (folder.has('AGENTS.md')) files.delete('AGENTS.md')
+  // The user's own instructions for coding assistants, or lint rules, are no reason to refuse the folder.
+  for (const file of ['AGENTS.md', '.oxlintrc.json']) if (folder.has(file)) files.delete(file)
   const written = folder.installedFrom === undefined ? [...files.keys(), archive] : [...files.keys()]
   folder.checkFree(written)
   if (written.includes(archive))

@@ -747,6 +747,18 @@ export const differences = {
     before: 'A completed job loses its data, unless you set `results.data`.',
     after: 'A completed job keeps its data as long as its result, so that a search finds it.',
   },
+  'silent-jobs': {
+    since: '0.6',
+    blocks: ['queues'],
+    before: 'A job may run for any time without a report.',
+    after: 'A job without a `timeout` that shows no sign of life for five minutes is reported as stuck.',
+  },
+  'output-heartbeats': {
+    since: '0.6',
+    blocks: ['workflows'],
+    before: "Only `step.heartbeat()` restarts a step's `heartbeatTimeout`.",
+    after: "Each chunk of a step's live output restarts its `heartbeatTimeout` too.",
+  },
   'proof-of-death': {
     since: '0.6',
     before: "A dead process's locks and work wait until its leases expire.",

@@ -96,9 +96,9 @@ test.each([
   },
 )
 
-async function onFakeClock() {
+async function onFakeClock(compatibility: '0.5' | '0.6' = '0.6') {
   vi.useFakeTimers()
-  const althing = await open('memory:', { compatibility: '0.6', logger: { log() {} } })
+  const althing = await open('memory:', { compatibility, logger: { log() {} } })
   onTestFinished(async () => {
     vi.useRealTimers()
     await althing.close()
@@ -149,4 +149,18 @@ test("a chunk of any step's live output counts as a heartbeat, and silence does 
   await speeches.start(undefined, { id: '1' })
   await vi.advanceTimersByTimeAsync(30_000)
   expect((await speeches.status('1')).steps).toMatchObject([{ state: 'done', attempts: 2 }])
+})
+
+test('under 0.5, live output is no heartbeat', async () => {
+  const { workflows, bus } = await onFakeClock('0.5')
+  const speak = (step: RunningStep) =>
+    bus.live('words').produce(step, async ({ write }) => {
+      for (let at = 0; at < 5; at++) write((await pause(2_000)).type)
+    })
+  const speeches = workflows.open('speech', (workflow) =>
+    workflow.step('speak', speak, { heartbeatTimeout: '3s', attempts: 1 }),
+  )
+  await speeches.start(undefined, { id: '1' })
+  await vi.advanceTimersByTimeAsync(30_000)
+  expect((await speeches.status('1')).steps).toMatchObject([{ state: 'failed' }])
 })

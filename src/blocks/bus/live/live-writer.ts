@@ -6,6 +6,7 @@ import { insist } from '../../../core/block/insist.ts'
 import { recordIn, writtenAt } from '../../../core/block/key-operations.ts'
 import { type StepLife, stepLife } from '../../../core/block/step-origin.ts'
 import { withTurn } from '../../../core/block/with-turn.ts'
+import { keeps } from '../../../core/contracts/compatibility.ts'
 import {
   type AlthingError,
   invalidArgument,
@@ -65,7 +66,7 @@ export class LiveWriter {
     this.#parts = parts
     this.#key = key
     this.#attempt = attempt
-    this.#step = owner[stepLife]?.()
+    this.#step = keeps(parts.world, 'output-heartbeats') ? undefined : owner[stepLife]?.()
     this.#stopped = new LinkedSignal([parts.closing])
     this.#aborted = new LinkedSignal([this.#stopped.signal, ...new Set([owner.signal, owner.lost])])
   }

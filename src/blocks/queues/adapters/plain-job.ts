@@ -51,5 +51,7 @@ export function usualCall(steps: readonly JobStep[]): UsualCall | undefined {
   }
   const call = { end: take('change'), add: take('add'), claim: take('claim') }
   if (at < steps.length || (call.end && !heldEndState(call.end.changes))) return undefined
-  return call.add === undefined || (call.add.jobs.length > 0 && call.add.jobs.every(isPlainJob)) ? call : undefined
+  return call.add === undefined || (call.add.jobs.length > 0 && call.add.jobs.every(isPlainJob))
+    ? call
+    : undefined
 }

@@ -162,7 +162,9 @@ export class Relay<Connection> {
         const message = parseExactJson(row.message) as OutboxMessage
         const send = (signal: AbortSignal): unknown => this.#sink.send(message, { signal })
         const refused = responseError(await withinTime(this.#table.world, sendMs, ended, send))
-        if (refused !== undefined) throw refused
+        // Receivers answer 409 to a message that they already have, and 0.5 counted that as sent.
+        const isDuplicate = keeps(this.#table.world, 'failure-rule') && judgeFailure(refused).status === 409
+        if (refused !== undefined && !isDuplicate) throw refused
       } catch (error) {
         if (!ended.aborted) await this.#putOff(row, error)
         return rows.slice(0, sent)
