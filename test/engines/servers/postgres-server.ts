@@ -3,12 +3,12 @@ import { chmodSync, chownSync, readdirSync, readFileSync } from 'node:fs'
 import path from 'node:path'
 import pg from 'pg'
 import { waitTimeoutMs } from '../../levels/level.ts'
+import { copyTemplate, initdbFlags, type MakeData, madeBy } from './postgres-data.ts'
 import { reservePorts } from './reserve-ports.ts'
 import { isOnPath } from './is-on-path.ts'
 import { eventually, type RunAs, ServerProcess, temporaryFolder } from './server-process.ts'
 
 const readyWithinMs = waitTimeoutMs
-const initdbFlags = ['-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--locale=C.UTF-8', '--no-sync']
 const debianFolder = '/usr/lib/postgresql'
 
 /** `undefined` where a real PostgreSQL can be started. */
@@ -38,7 +38,7 @@ export class PostgresServer {
     settings: Readonly<Record<string, string>> = {},
     env: NodeJS.ProcessEnv = {},
   ): Promise<PostgresServer> {
-    return PostgresServer.#startOn('initdb', initdbFlags, settings, env)
+    return PostgresServer.#startOn(copyTemplate, settings, env)
   }
 
   /** One that says everything in German. `undefined` where the system has no means for it. */
@@ -60,20 +60,19 @@ export class PostgresServer {
   standby(settings: Readonly<Record<string, string>> = {}): Promise<PostgresServer> {
     const [host, port] = this.address.split(':') as [string, string]
     const source = ['-h', host, '-p', port, '-U', 'postgres', '--checkpoint=fast', '--no-sync']
-    return PostgresServer.#startOn('pg_basebackup', [...source, '--write-recovery-conf'], settings)
+    return PostgresServer.#startOn(madeBy('pg_basebackup', ...source, '--write-recovery-conf'), settings)
   }
 
   /** Starts a copy as from a snapshot of the disk: on the same timeline. */
   snapshot(): Promise<PostgresServer> {
-    return PostgresServer.#startOn('pg_basebackup', ['-d', this.url, '--checkpoint=fast', '--no-sync'])
+    return PostgresServer.#startOn(madeBy('pg_basebackup', '-d', this.url, '--checkpoint=fast', '--no-sync'))
   }
 
   /** Shuts this server down, and runs `pg_upgrade` into a new one with the programs in `binaries`. */
   async upgrade(binaries: string): Promise<PostgresServer> {
     const hasChecksums = (await this.query('show data_checksums'))[0]?.['data_checksums'] === 'on'
     const next = await PostgresServer.#startOn(
-      'initdb',
-      [...initdbFlags, hasChecksums ? '-k' : '--no-data-checksums'],
+      madeBy('initdb', ...initdbFlags, hasChecksums ? '-k' : '--no-data-checksums'),
       {},
       {},
       binaries,
@@ -113,10 +112,8 @@ export class PostgresServer {
     return folders as Record<'data' | 'binaries', string>
   }
 
-  /** On data that `program` makes. */
   static async #startOn(
-    program: string,
-    args: readonly string[],
+    makeData: MakeData,
     settings: Readonly<Record<string, string>> = {},
     env: NodeJS.ProcessEnv = {},
     binaries = binaryFolder() as string,
@@ -125,7 +122,7 @@ export class PostgresServer {
     const [port] = (await reservePorts(1)) as [number]
     const as = { ...runAs(folder.path), env: { ...process.env, ...env } }
     const data = path.join(folder.path, 'data')
-    execFileSync(path.join(binaries, program), ['-D', data, ...args], { ...as, stdio: 'pipe' })
+    makeData(data, binaries, as)
     const all = {
       listen_addresses: '127.0.0.1',
       unix_socket_directories: '',
