@@ -141,9 +141,9 @@ export async function provide(wanted) {
   const missing = missingOf(wanted)
   // Downloads run beside the rest. They get a second turn, since Debian may install or replace Maven and Java meanwhile.
   const jars = fromMavenCentral(missing)
-  await fromDebian(missing.flatMap((program) => program.debianPackage ?? []))
+  const debian = fromDebian(missing.flatMap((program) => program.debianPackage ?? []))
   for (const name of missing.flatMap((program) => program.condaPackage ?? [])) await fromCondaForge(name)
-  await jars
+  await Promise.all([jars, debian])
   await fromMavenCentral(missingOf(missing))
   return missingOf(missing)
 }

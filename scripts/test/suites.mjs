@@ -20,21 +20,20 @@ export const suites = [
   { name: 'installed', workers: short, usesRegistry: true },
 ]
 
-/** The order of a level. The first suite of a step runs beside the others, which take turns. */
-export const steps = {
-  quick: [['processes'], ['simulation']],
-  ci: [
-    ['processes', 'recipes'],
-    ['conformance', 'browser', 'installed'],
-  ],
-  long: suites.map(({ name }) => [name]),
-}
-
 /**
- * Suites that take turns beside all steps. They compute while the tests with real servers wait.
- * They keep the normal priority: some unit tests use real sockets and timers, and fail when they are starved.
+ * The order of a level. Its lanes run side by side and never wait for each other. The suites of a lane take turns.
+ * Unit tests compute while the tests with real servers wait. They keep the normal priority: some use real sockets and
+ * timers, and fail when they are starved.
  */
-export const alongside = { quick: ['unit'], ci: ['unit', 'simulation'], long: [] }
+export const lanes = {
+  quick: [['unit'], ['processes', 'simulation']],
+  ci: [
+    ['unit', 'simulation'],
+    ['processes', 'conformance'],
+    ['recipes', 'installed', 'browser'],
+  ],
+  long: [suites.map(({ name }) => name)],
+}
 
 /** For a second version of Node.js: the unit tests that use sockets, files, threads or Intl. The simulator is the same on each. */
 export const runtimeFilters = [

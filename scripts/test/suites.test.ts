@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { alongside, steps, suites } from './suites.mjs'
+import { lanes, suites } from './suites.mjs'
 
 const names = suites.map(({ name }) => name).toSorted()
 
 test('CI runs every suite once', () => {
-  expect([...alongside.ci, ...steps.ci.flat()].toSorted()).toEqual(names)
+  expect(lanes.ci.flat().toSorted()).toEqual(names)
 })
 
 test('the jobs of the GitHub workflow run the checks and every suite once', () => {

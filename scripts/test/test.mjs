@@ -1,15 +1,16 @@
 // `npm test`, `CI=true npm test` and `npm run test:long`: the three levels of docs/internals/development.md.
 // With `-- PART...`, only those suites run. The static checks are the part `checks`.
+// With `--servers`, missing servers are installed while the checks run.
 import { checks } from '../check/checks.mjs'
 import { ltsNode, ltsVersion } from '../install/lts-node.mjs'
 import { build, install } from '../prepare.mjs'
 import { capture, during } from '../run.mjs'
-import { longPrograms, missingOf, missingText, programs } from '../install/servers.mjs'
-import { alongside, runtimeFilters, steps, suites } from './suites.mjs'
+import { longPrograms, missingOf, missingText, programs, provide } from '../install/servers.mjs'
+import { lanes, runtimeFilters, suites } from './suites.mjs'
 import { TestRun } from './test-run.mjs'
 
 const given = process.argv.slice(2)
-const chosen = given.filter((each) => each !== '--long')
+const chosen = given.filter((each) => !['--long', '--servers'].includes(each))
 const usualLevel = process.env.CI === 'true' ? 'ci' : 'quick'
 const level = given.includes('--long') ? 'long' : usualLevel
 const tests = new TestRun(level)
@@ -44,12 +45,7 @@ const suiteNamed = (name) => suites.find((suite) => suite.name === name)
 const partOf = (name) => ({ name, run: () => tests.suite(suiteNamed(name)) })
 const isChosen = ({ name }) => chosen.length === 0 || chosen.includes(name)
 
-const plan = [
-  ...steps[level].map((step) => step.map(partOf)),
-  ...(level === 'long' ? longParts.map((part) => [part]) : []),
-]
-
-const beside = alongside[level].map(partOf)
+const plan = lanes[level].map((lane) => [...lane.map(partOf), ...(level === 'long' ? longParts : [])])
 
 async function inTurn(parts) {
   for (const { run } of parts) await run()
@@ -64,23 +60,38 @@ async function onSecondNode() {
 }
 
 async function requireServers() {
-  const missing = missingOf(level === 'long' ? [...programs, ...longPrograms] : programs)
+  const wanted = level === 'long' ? [...programs, ...longPrograms] : programs
+  const missing = given.includes('--servers') ? await provide(wanted) : missingOf(wanted)
   if (missing.length > 0) throw new Error(missingText(missing))
 }
 
-/** Stops at the first step that fails: a type error is reported in seconds, not after the tests. */
-async function prepare() {
-  const wanted = isChosen({ name: 'checks' }) ? checks : []
-  if (level !== 'quick' && !(await tests.check('servers', requireServers))) return false
-  if (!(await tests.check('install', install))) return false
-  for (const each of wanted.filter(({ needsBuild }) => !needsBuild)) if (!(await check(each))) return false
-  if (!(await tests.check('build', build))) return false
-  if (level === 'quick') return true
-  for (const each of wanted.filter(({ needsBuild }) => needsBuild)) if (!(await check(each))) return false
+async function passInTurn(some) {
+  for (const each of some) if (!(await check(each))) return false
   return true
 }
 
-const names = ['checks', ...[...beside, ...plan.flat()].map(({ name }) => name)]
+const allPass = async (results) => (await Promise.all(results)).every(Boolean)
+
+/** Stops at the first step that fails: a type error is reported before the tests. */
+async function checkAndBuild() {
+  const wanted = isChosen({ name: 'checks' }) ? checks : []
+  const ofSources = wanted.filter(({ needsBuild }) => !needsBuild)
+  if (!(await tests.check('install', install))) return false
+  if (level === 'quick') return (await passInTurn(ofSources)) && (await tests.check('build', build))
+  // Each of these steps leaves a core idle for much of its time.
+  const ofBuild = wanted.filter(({ needsBuild }) => needsBuild)
+  const built = tests.check('build', build).then((isBuilt) => isBuilt && passInTurn(ofBuild))
+  return await allPass([passInTurn(ofSources), built])
+}
+
+async function prepare() {
+  if (level === 'quick') return await checkAndBuild()
+  const servers = tests.check('servers', requireServers)
+  if (given.includes('--servers')) return await allPass([servers, checkAndBuild()])
+  return (await servers) && (await checkAndBuild())
+}
+
+const names = ['checks', ...plan.flat().map(({ name }) => name)]
 const unknown = chosen.find((name) => !names.includes(name))
 if (unknown !== undefined) {
   process.stderr.write(
@@ -90,12 +101,7 @@ if (unknown !== undefined) {
 }
 process.once('SIGINT', () => process.exit(130))
 if (await prepare()) {
-  const behind = inTurn(beside.filter(isChosen))
-  for (const step of plan) {
-    const [first, ...others] = step.filter(isChosen)
-    await Promise.all([first?.run(), inTurn(others)])
-  }
-  await behind
+  await Promise.all(plan.map((lane) => inTurn(lane.filter(isChosen))))
   const isWhole = chosen.length === 0
   process.exitCode = tests.finish(isWhole ? leftOut[level] : `all but ${chosen.join(', ')}`, { isWhole })
 } else process.exitCode = tests.finish('all tests, because a check failed')
