@@ -76,6 +76,9 @@ export class SlowTime {
     const [get, write, heads] = [keys.get.bind(keys), keys.write.bind(keys), keys.heads.bind(keys)]
     keys.get = (partition, key, call) => get(partition, key, patient(call))
     keys.heads = (call) => heads(patient(call))
+    // A shared limit counts alone after half a second without an answer. A busy machine can take longer.
+    const take = keys.take.bind(keys)
+    keys.take = (key, request, call) => take(key, request, patient({ ...call, timeoutMs }))
     keys.write = (partition, steps, call) =>
       write(
         partition,

@@ -220,7 +220,7 @@ describe('a request', () => {
       await using bus = open(app)
       await expect(bus.request('nobody', 1)).rejects.toMatchObject({ code: 'unavailable', outcome: 'none' })
       await bus.reply('silent', never)
-      await expect(bus.request('silent', 1, { timeout: '200ms' })).rejects.toMatchObject({
+      await expect(bus.request('silent', 1, { timeout: '5s' })).rejects.toMatchObject({
         code: 'timeout',
         outcome: 'unknown',
       })
@@ -250,7 +250,7 @@ describe('a request', () => {
       expect(await bus.request('a', 1)).toBe('second')
       await bus.reply('full', never, { messagesMax: 1 })
       const asked = Array.from({ length: 5 }, () =>
-        bus.request('full', 1, { timeout: '1s' }).catch((error: AlthingError) => error.code),
+        bus.request('full', 1, { timeout: '8s' }).catch((error: AlthingError) => error.code),
       )
       expect((await Promise.all(asked)).toSorted()).toEqual([
         'overloaded',

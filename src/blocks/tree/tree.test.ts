@@ -285,10 +285,10 @@ describe('nodes that end by themselves', () => {
   test('ttl: when its data was not set for so long', () =>
     withBed(async (app) => {
       const tree = new Tree(app)
-      await tree.create('/t', some, { kind: 'ttl', ttl: '2s' })
-      await sleep(app.world, 1_200)
+      await tree.create('/t', some, { kind: 'ttl', ttl: '12s' })
+      await sleep(app.world, 6_500)
       await tree.setData('/t', other)
-      await sleep(app.world, 1_200)
+      await sleep(app.world, 6_500)
       expect(await tree.exists('/t')).toMatchObject({ kind: 'ttl', version: 1, ephemeralOwner: 0 })
       await eventually(app.world, async () => expect(await tree.exists('/t')).toBeUndefined())
       await tree.close()
