@@ -1,4 +1,4 @@
-// The console outside the nodes. CI runs three cells of the matrix, and the long level runs all.
+// The console outside the nodes. CI runs two cells of the matrix, and the long level runs all.
 import { type Althing, open } from 'althing'
 import { reject } from 'althing/transactions'
 import type { Page } from 'playwright-core'
@@ -12,7 +12,7 @@ import { TestBrowser } from './browser.test-support.ts'
 import { guarantees } from '../../src/core/block/guarantees.ts'
 
 const token = 'a-token-for-the-tests'
-const inCi = ['PostgreSQL, Express', 'Redis, Fastify', 'file:, alone']
+const inCi = ['PostgreSQL, alone', 'Redis, Express']
 let browser: TestBrowser
 let postgres: PostgresServer
 let redis: RedisServer

@@ -309,7 +309,9 @@ test('a lock shows its holder and who waits, and is taken by force only when its
   await (await waiting).release()
 })
 
-test('a cache shows where its answers come from; an entry is looked up and deleted, and then loaded again', async () => {
+test('a cache shows where its answers come from; an entry is looked up and deleted, and then loaded again', {
+  tags: 'long',
+}, async () => {
   const { page } = browser
   await page.getByRole('link', { name: 'Caches' }).click()
   await page.getByText('No application has opened a cache').waitFor()
@@ -348,7 +350,9 @@ test('a cache shows where its answers come from; an entry is looked up and delet
   await users.close()
 })
 
-test('a policy shows what it refuses and why, and an operator stops its calls and lets them go on', async () => {
+test('a policy shows what it refuses and why, and an operator stops its calls and lets them go on', {
+  tags: 'long',
+}, async () => {
   const { page } = browser
   await page.getByRole('link', { name: 'Resilience' }).click()
   await page.getByText('No application has a policy').waitFor()
@@ -430,7 +434,9 @@ test('a queue shows what becomes of its jobs; dead ones are looked into, replaye
   expect(await page.locator('main b, main i').count()).toBe(0)
 })
 
-test('a schedule shows when it is due, what runs where and how it ended; it is run, paused and resumed when confirmed', async () => {
+test('a schedule shows when it is due, what runs where and how it ended; it is run, paused and resumed when confirmed', {
+  tags: 'long',
+}, async () => {
   const { page } = browser
   await page.getByRole('link', { name: /^Schedules/ }).click()
   await page.getByText('No application has registered a schedule').waitFor()
@@ -468,7 +474,9 @@ test('a schedule shows when it is due, what runs where and how it ended; it is r
   expect(ends.length).toBe(1)
 })
 
-test('readers, locks held together and permits show as they are, and the limit is set and taken back', async () => {
+test('readers, locks held together and permits show as they are, and the limit is set and taken back', {
+  tags: 'long',
+}, async () => {
   const { page } = browser
   const readers = [
     await althing.locks.acquire('page', { mode: 'read', owner: 'reader-1' }),
@@ -581,7 +589,9 @@ test('a node that is cut off is not ready, and is well again once healed', async
   browser.errors.push(...browser.errors.splice(0).filter((error) => !/status of 50[34]/.test(error)))
 })
 
-test('without a quorum the last known services stay, marked stale with their age, in both languages', async () => {
+test('without a quorum the last known services stay, marked stale with their age, in both languages', {
+  tags: 'long',
+}, async () => {
   const { page } = browser
   await using registration = await althing.discovery.register({
     service: 'orders',

@@ -44,7 +44,8 @@ test(`the examples of ${commit} still work`, { timeout: 600_000 }, async ({ skip
       (file) => tests.find((each) => runsExample(tree, each, file)) ?? 'test/documented-examples.test.ts',
     ),
   )
-  await tree.link()
+  // Only the slow tests start fixtures, which need a build of the whole release.
+  await tree.link({ hasFixtures: level === 'long' })
   const chosen = [...files].filter((file) => level === 'long' || !slowTests.test(file))
   const outcomes = await runTests(newestRelease, tree, chosen)
   expect(breaksAmong(commit, outcomes)).toEqual([])

@@ -3,6 +3,7 @@ import { open } from 'althing'
 import { afterAll, describe, expect, test } from 'vitest'
 import { command, killAllChildren } from '../processes/support/child.ts'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
+import { level } from '../levels/level.ts'
 import { breaks } from './breaks.ts'
 import { type Contents, testMasterKey } from './contents.ts'
 import { answersOf, operator, tokenOf } from './node-contents.ts'
@@ -51,7 +52,8 @@ describe.each(releases)('a node of %s', (release) => {
     await using althing = await open(node.url, options)
     await expectContents(althing, `${release}/node`)
     await expectGoesOn(althing)
-    if (hasWork) await expectWorkResumes(althing, `${release}/node`)
+    // The test above resumes the same work.
+    if (hasWork && level === 'long') await expectWorkResumes(althing, `${release}/node`)
     await althing.close()
     await expectRights(node, shop)
     await node.kill()
@@ -59,7 +61,7 @@ describe.each(releases)('a node of %s', (release) => {
 })
 
 for (const release of releasesWithWork)
-  test(`a backup of ${release} without blobs becomes a new cluster`, newestInCi(release), async () => {
+  test(`a backup of ${release} without blobs becomes a new cluster`, { tags: 'long' }, async () => {
     const backup = storedBackup(`${release}/node-without-blobs.bak`)
     const node = await NodeOfRelease.restore(command, backup, ['--blobs-elsewhere'])
     await using althing = await open(node.url, options)

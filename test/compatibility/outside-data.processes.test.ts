@@ -1,7 +1,7 @@
 // Rows, keys, messages and objects that earlier releases have written, loaded into fresh servers.
 import { open } from 'althing'
 import { afterAll, describe, test } from 'vitest'
-import { testTimeoutMs } from '../levels/level.ts'
+import { effort, testTimeoutMs } from '../levels/level.ts'
 import { removeScratchFolders } from '../processes/support/scratch-folder.ts'
 import { expectContents, expectGoesOn, expectWorkResumes } from './opened-data.test-support.ts'
 import { recordedSetUps, setUps, tableSetUps, withServers } from './outside-servers.ts'
@@ -19,6 +19,9 @@ function setUpsOf(recording: string) {
 }
 
 const recordings = [...releasesWithWork, ...unreleased()].filter((each) => setUpsOf(each).length > 0)
+
+/** The other set-ups keep their work in plain keys, as a node does, or in the same tables. */
+const resumesWork = (engine: string): boolean => effort(['postgres-alone', 'redis'].includes(engine), true)
 
 let lastTurn: Promise<unknown> = Promise.resolve()
 
@@ -45,7 +48,7 @@ describe.concurrent.each(recordings)('the data of %s', (release) => {
           await using althing = await open(servers.store.url, options)
           await expectContents(althing, name)
           await expectGoesOn(althing)
-          await expectWorkResumes(althing, name, { more: servers.store.scenarios })
+          if (resumesWork(engine)) await expectWorkResumes(althing, name, { more: servers.store.scenarios })
         }),
       )
     },

@@ -11,8 +11,9 @@ import { setUps, singleServer as options } from './outside-servers.ts'
 const previous = await cachedRelease()
 afterAll(removeScratchFolders)
 
-describe.each(Object.entries(setUps))('on %s', (_name, { store: { missing, start } }) => {
-  test('programs of this release and the one before understand each other', async ({
+describe.each(Object.entries(setUps))('on %s', (name, { store: { missing, start } }) => {
+  const tags = ['postgres', 'redis'].includes(name) ? [] : ['long']
+  test('programs of this release and the one before understand each other', { tags }, async ({
     skip,
     onTestFinished,
   }) => {

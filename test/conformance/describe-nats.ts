@@ -2,7 +2,7 @@ import type { ConformanceAbility } from '../../src/testing/conformance/bed.ts'
 import { natsCapabilities } from '../../src/engines/nats/nats-capabilities.ts'
 import { natsUnavailable } from '../engines/servers/nats-servers.ts'
 import { openNatsBed } from './beds/nats-bed.ts'
-import { describeConformance, describeUntested } from './register.ts'
+import { describeConformance, describeUntested, slowConsumer } from './register.ts'
 
 /** A message has 1 MiB unless the operator says otherwise, of which some is for the protocol. */
 const messageBytesMax = 1024 * 1024 - 1_024
@@ -15,5 +15,6 @@ export function describeNats(engine: string, servers: 1 | 3, abilities: readonly
     return
   }
   const capabilities = natsCapabilities(messageBytesMax, { syncAlways: true, replicas: servers })
-  describeConformance(engine, { capabilities, abilities }, () => openNatsBed(servers))
+  // Watches are served from the client's copy, by the same code as in `file:`.
+  describeConformance(engine, { capabilities, abilities }, () => openNatsBed(servers), [slowConsumer])
 }

@@ -40,6 +40,9 @@ async function connect(bed: TestBed) {
 }
 
 function describeEngine({ name, openBed, seeds }: (typeof engines)[number]) {
+  // The other engines share one implementation on keys. CI gives each of them one race, and `file:` the random commands.
+  const hasOwnQueues = ['PostgreSQL', 'Redis'].includes(name)
+  const longUnless = (isInCi: boolean) => ({ tags: hasOwnQueues || isInCi ? [] : ['long'] })
   let bed: TestBed
   const clients: Awaited<ReturnType<typeof connect>>[] = []
   const scene = (queue?: string, client = 0) => clients[client % clients.length]?.scene(queue) as Scene
@@ -53,10 +56,10 @@ function describeEngine({ name, openBed, seeds }: (typeof engines)[number]) {
   for (const [title, play] of Object.entries({ ...lineCases, ...recordCases, ...offerCases }))
     test(title, () => play(scene()))
 
-  test('random commands get the answers of the model', async () => {
+  test('random commands get the answers of the model', longUnless(name === 'file:'), async () => {
     await using modelBed = await openLocalBed('memory')
     await using model = await connect(modelBed)
-    for (let seed = 2; seed < 2 + effort(seeds, 20 * seeds); seed++) {
+    for (let seed = 2; seed < 2 + effort(Math.min(seeds, 2), 20 * seeds); seed++) {
       const [got, expected] = await Promise.all(
         [scene, model.scene].map((of) => playRandomCommands(of(`seed-${seed}`), seed, 60)),
       )
@@ -64,19 +67,21 @@ function describeEngine({ name, openBed, seeds }: (typeof engines)[number]) {
     }
   })
 
-  test.each([{}, { concurrency: 2 }, { perKey: { concurrency: 1 } }])(
-    'racing clients start each job once, within the limits %j',
-    async (limits) => {
-      const { queue, store } = scene()
-      const cut = store.capabilities.exactlyOnce ? () => bed.cut?.() : undefined
-      await race(
-        [0, 1, 2].map((client) => scene(queue, client)),
-        limits,
-        effort(8, 200),
-        cut,
-      )
-    },
-  )
+  for (const limits of [{}, { concurrency: 2 }, { perKey: { concurrency: 1 } }])
+    test(
+      `racing clients start each job once, within the limits ${JSON.stringify(limits)}`,
+      longUnless('perKey' in limits),
+      async () => {
+        const { queue, store } = scene()
+        const cut = store.capabilities.exactlyOnce ? () => bed.cut?.() : undefined
+        await race(
+          [0, 1, 2].map((client) => scene(queue, client)),
+          limits,
+          effort(8, 200),
+          cut,
+        )
+      },
+    )
 
   test('jobs and deliveries survive a restart', async () => {
     await scene('kept').add('a', 'b')

@@ -1,3 +1,4 @@
+import { level } from '../levels/level.ts'
 import { openLocalBed } from './beds/local-bed.ts'
 import { describeConformance } from './register.ts'
 
@@ -11,11 +12,13 @@ const capabilities = {
   exactlyOnce: true,
 } as const
 
-describeConformance(
-  'memory:',
-  { capabilities: { ...capabilities, durability: 'memory' }, abilities: ['bulk-renewal', 'broadcast'] },
-  () => openLocalBed('memory'),
-)
+// It is the engine of `file:` without a disk.
+if (level === 'long')
+  describeConformance(
+    'memory:',
+    { capabilities: { ...capabilities, durability: 'memory' }, abilities: ['bulk-renewal', 'broadcast'] },
+    () => openLocalBed('memory'),
+  )
 
 describeConformance(
   'file:',

@@ -1,4 +1,5 @@
 import type { LogCapabilities } from '../../src/core/contracts/log.ts'
+import { level } from '../levels/level.ts'
 import { openClusterBed } from './beds/cluster-bed.ts'
 import { openLocalBed } from './beds/local-bed.ts'
 import { logBedOn } from './beds/log-bed.ts'
@@ -13,11 +14,13 @@ const capabilities: Omit<LogCapabilities, 'durability'> = {
   restoresOffsets: true,
 }
 
-describeLogConformance(
-  'memory:',
-  { capabilities: { ...capabilities, durability: 'memory' }, abilities: ['prompt-upkeep'] },
-  async () => logBedOn(await openLocalBed('memory')),
-)
+// It is the engine of `file:` without a disk.
+if (level === 'long')
+  describeLogConformance(
+    'memory:',
+    { capabilities: { ...capabilities, durability: 'memory' }, abilities: ['prompt-upkeep'] },
+    async () => logBedOn(await openLocalBed('memory')),
+  )
 
 describeLogConformance(
   'file:',

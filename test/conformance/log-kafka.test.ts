@@ -50,7 +50,9 @@ const connect = (): Promise<Althing> => open('memory:', { log: url, timeout: '1m
 const intKey = (id: number): string => keyFromBytes(Uint8Array.of(0, 0, 0, id))
 
 describe.runIf(hasBroker).concurrent('topics on Kafka', () => {
-  test("Java's client copies our messages to the same partitions in each codec, and its tool shows our lag", async () => {
+  test("Java's client copies our messages to the same partitions in each codec, and its tool shows our lag", {
+    tags: 'long',
+  }, async () => {
     await using althing = await connect()
     const ours = althing.topics.topic('ours', { partitions: 7, compression: 'gzip' })
     const keys = ['', 'größe', '梨', ...numbers(120, 136).map(intKey)]

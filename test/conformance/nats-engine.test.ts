@@ -134,7 +134,9 @@ describe.skipIf(natsUnavailable() !== undefined)('the engine of NATS', () => {
     await connection.flush()
   })
 
-  test('keeps its log short by snapshots, which a client that comes later begins with', async () => {
+  test('keeps its log short by snapshots, which a client that comes later begins with', {
+    tags: 'long',
+  }, async () => {
     const options = fresh()
     await using({ ...options, snapshotMessages: 2_000 }, async (store) => {
       const { lease } = await store.grantLease({ ttlMs: 60_000 })

@@ -36,7 +36,9 @@ describe.skipIf(postgresUnavailable() !== undefined)('hosted PostgreSQL', () => 
     await expect(tokenAt(url)).rejects.toMatchObject({ code: 'missing-guarantee' })
   })
 
-  test('tokens rise through restarts and a restored snapshot, or doctor says that they may not', async () => {
+  test('tokens rise through restarts and a restored snapshot, or doctor says that they may not', {
+    tags: 'long',
+  }, async () => {
     const { server, url, restart } = await start(profiles.Aurora)
     const tokens = async (at: string) => ({
       old: await tokenAt(`${at}?schema=old`, '0.4'),

@@ -4,11 +4,12 @@ import { Queue } from 'althing/bullmq'
 import { createNodeWorld } from 'althing/world'
 import pg from 'pg'
 import { beforeAll, describe, expect, test, type TestContext } from 'vitest'
-import { releaseHistory } from '../compatibility/release-history.ts'
+import { newestRelease, releaseHistory } from '../compatibility/release-history.ts'
 import { inspectBackends } from '../../src/engines/postgres/inspect-backends.ts'
 import { sealing } from '../../src/engines/postgres/sql/sealing.ts'
 import { dump, newDatabase, restore } from '../engines/restore/incidents.ts'
 import { postgresUnavailable, query } from '../engines/servers/postgres-server.ts'
+import { effort } from '../levels/level.ts'
 import { importOf } from './last-release.test-support.ts'
 import { connect, dataOf, paid, server, types, useServer } from './shared-postgres.test-support.ts'
 
@@ -69,7 +70,7 @@ describe.skipIf(postgresUnavailable() !== undefined)("PostgreSQL's schema", () =
     migrated(await newDatabase(server), await importOf(commit, context, 'engines'))
 
   for (const commit of commits) {
-    const tags = ['9de544b', 'e6541b5', '90648135'].includes(commit) ? ['long' as const] : []
+    const tags = commit === newestRelease.commit ? [] : ['long' as const]
 
     test(`equals a new one after an upgrade from ${commit}, and after that release has used it`, {
       tags,
@@ -90,7 +91,7 @@ describe.skipIf(postgresUnavailable() !== undefined)("PostgreSQL's schema", () =
     })
   }
 
-  test.for(['90648135', release04])(
+  test.for(effort([release04], ['90648135', release04]))(
     'gives way to pg_restore --clean of a dump of %s',
     async (commit, context) => {
       const [production, laptop] = [
@@ -182,7 +183,7 @@ describe.skipIf(postgresUnavailable() !== undefined)("PostgreSQL's schema", () =
     expect(await readBeyond()).toHaveLength(1)
   })
 
-  test.for(['published', 'locked', 'of another role'])(
+  test.for(effort(['published'], ['published', 'locked', 'of another role']))(
     'of 0.3 gets its first queues and topics while it is %s',
     async (obstacle, context) => {
       const admin = await newDatabase(server)

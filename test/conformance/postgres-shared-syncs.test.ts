@@ -297,7 +297,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
     expect(ran).not.toContain('held')
   })
 
-  test('a long snapshot does not multiply the cost of a call', async () => {
+  test('a long snapshot does not multiply the cost of a call', { tags: 'long' }, async () => {
     const { store, topics } = await connect('snapshot')
     await server.set('fsync', 'off')
     onTestFinished(() => server.set('fsync', 'on'))

@@ -379,7 +379,9 @@ grant select, insert, update, delete on all tables in schema ${schema} to app`)
     await reader.return?.()
   })
 
-  test('they survive a migration out and back, and then pg_dump and pg_restore', async () => {
+  test('they survive a migration out and back, and then pg_dump and pg_restore', {
+    tags: 'long',
+  }, async () => {
     await using memory = await open('memory:')
     const [first, second] = [await openStore(), await openStore()]
     await fill(first)

@@ -11,6 +11,7 @@ import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { RedisServer, redisUnavailable, syncsAlways } from '../engines/servers/redis-server.ts'
 import { openRedisStore } from '../../src/blocks/open-outside-stores.ts'
+import { effort } from '../levels/level.ts'
 
 const world = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
 
@@ -239,7 +240,7 @@ describe.skipIf(redisUnavailable() !== undefined)('the engine of Redis', () => {
           }
         }
         const changes = changing()
-        for (let round = 0; round < 10; round++) {
+        for (let round = 0; round < effort(2, 10); round++) {
           const order = round % 2 === 0 ? 'ascending' : 'descending'
           const { kvs, count, more, revision } = await store.range({ key: 'k', end: 'l', order })
           const at = new Map(kvs.map((kv) => [kv.key, Buffer.from(kv.value).toString()]))

@@ -13,7 +13,8 @@ import { temporaryFolder } from '../engines/servers/server-process.ts'
 import { waitFor } from '../levels/wait-for.ts'
 
 const world = createNodeWorld({ dataFolder: '.', logger: { log: () => undefined } })
-const overTls = { tags: 'long', skip: !hasOpenssl }
+// With `skip: false`, a test would run in spite of its tag.
+const overTls = hasOpenssl ? { tags: 'long' } : { skip: true }
 const user = 'app on >old ~* &* +@all'
 
 function stoppedAtEnd<Server extends { stop(): Promise<unknown> }>(server: Server): Server {
@@ -170,7 +171,7 @@ describe.skipIf(redisUnavailable())('althing/bullmq connects', () => {
     expect(await server.command('client', 'list')).toContain('name=api')
   })
 
-  test('with a private CA', overTls, async () => {
+  test('with a private CA', { skip: !hasOpenssl }, async () => {
     const { settings, ca } = privateAuthority()
     const server = stoppedAtEnd(await RedisServer.start(await settings()))
     const address = await tlsAddressOf(server)

@@ -9,7 +9,11 @@ import type { CaseOf } from '../../src/testing/conformance/conformance-case.ts'
 import { logConformance } from '../../src/testing/conformance/log-conformance.ts'
 import type { LogConformanceOptions } from '../../src/testing/conformance/log-scene.ts'
 import { storeConformance } from '../../src/testing/conformance/store-conformance.ts'
+import { effort } from '../levels/level.ts'
 import { reusedConditions } from './reused-conditions.ts'
+
+/** This case writes 25 MB. */
+export const slowConsumer = 'a consumer that does not read'
 
 /** A bed that is closed when its cases are done. */
 export interface TestBed<Client = Store> extends BedOf<Client>, AsyncDisposable {}
@@ -25,18 +29,28 @@ export function describeUntested(
   })
 }
 
-/** Registers the conformance suite for one engine. A case that does not apply is listed as skipped, with its reason. */
+/**
+ * Registers the conformance suite for one engine. A case that does not apply is listed as skipped, with its reason.
+ * Only the long tests run the cases whose names begin with one of `longCases`.
+ */
 export function describeConformance(
   engine: string,
   options: ConformanceOptions,
   openBed: () => Promise<TestBed>,
+  longCases: readonly string[] = [],
 ): void {
   // These cases write megabytes. They go last, or NATS would read them again when each later case opens the store.
   const rank = ({ name, area }: CaseOf<Store, string>): number =>
-    name.startsWith('a consumer that does not read')
+    name.startsWith(slowConsumer)
       ? 2
       : Number(area === 'bounds' || name.startsWith('a reply holds no more bytes'))
-  const cases = storeConformance(options).toSorted((a, b) => rank(a) - rank(b))
+  // The case with several clients makes the same calls.
+  const repeated =
+    options.abilities?.includes('clients') === true ? ['calls at the same time are linearizable'] : []
+  const leftOut = effort([...longCases, ...repeated], [])
+  const cases = storeConformance(options)
+    .filter(({ name }) => !leftOut.some((start) => name.startsWith(start)))
+    .toSorted((a, b) => rank(a) - rank(b))
   describeCases(`${engine} keeps the store contract`, [reusedConditions, ...cases], openBed)
 }
 

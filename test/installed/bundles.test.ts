@@ -48,16 +48,15 @@ const bundlers: Readonly<Record<string, Bundler>> = {
   },
 }
 
-afterAll(removeScratchFolders)
+let node: DevNode
+beforeAll(async () => {
+  node = await DevNode.start()
+})
+afterAll(() => node.stop().then(removeScratchFolders))
 
 describe.each(Object.entries(bundlers))('bundled by %s', (bundler, { command, external, output }) => {
   // CI loads outside packages from one bundle: the one that has no `require` of its own.
   const tags = bundler === 'esbuild, ES module' ? [] : ['long']
-  let node: DevNode
-  beforeAll(async () => {
-    node = await DevNode.start()
-  })
-  afterAll(() => node.stop())
 
   async function bundle(folder: string, into: string, ...flags: readonly string[]): Promise<string> {
     const [program, ...args] = command
@@ -81,7 +80,9 @@ describe.each(Object.entries(bundlers))('bundled by %s', (bundler, { command, ex
     expect(stderr).toContain('mark althing as external')
   })
 
-  test.concurrent('with Althing external, the thread keeps the lock of a busy program', async () => {
+  test.concurrent('with Althing external, the thread keeps the lock of a busy program', {
+    tags,
+  }, async () => {
     const folder = folderWith({ 'main.mjs': lockProgram })
     const into = await bundle(folder, join(folder, 'out'), external)
     expect(await start(into, node.url, 'busy')).toEqual({ stdout: 'held\n', stderr: '' })

@@ -5,7 +5,7 @@ import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest'
-import { waitTimeoutMs } from '../levels/level.ts'
+import { effort, waitTimeoutMs } from '../levels/level.ts'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
 import { env, run } from './user-folder.ts'
 
@@ -41,7 +41,7 @@ async function init(...args: readonly string[]): Promise<Written> {
 const filesIn = async (archive: string) => (await run(scratch, 'tar', '-tf', archive)).split('\n').sort()
 const filesOf = (folder: string, { althing }: Written) => filesIn(join(folder, althing.replace('file:', '')))
 
-/** `npm test` checks the types too. One seed is enough here: the last test runs all, on the same code. */
+/** `npm test` checks the types too. One seed is enough here: the test of hono runs all at the long level, on the same code. */
 async function installAndTest(folder: string, seeds = ['ALTHING_SEEDS=1']): Promise<void> {
   await run(folder, 'npm', ...install)
   const printed = await run(folder, 'env', ...seeds, 'npm', 'test').catch(({ stdout }) => {
@@ -140,14 +140,16 @@ test.runIf(process.env.ALTHING_TEST_ARCHIVE === undefined)(
   },
 )
 
-test('a service for hono in the folder of the install serves, and its simulation fails without the guard', async () => {
+test('a service for hono in the folder of the install passes its tests and serves', async () => {
   const { dependencies } = JSON.parse(readFileSync(join(first, 'package.json'), 'utf8'))
   expect(await init('--framework', 'hono')).toMatchObject({ althing: dependencies.althing })
   expect(readFileSync(join(first, '.gitignore'), 'utf8')).toContain('node_modules')
   expect(readFileSync(join(first, 'AGENTS.md'), 'utf8')).toContain('node_modules/althing/llms.txt')
-  await installAndTest(first, [])
+  await installAndTest(first, effort(undefined, []))
   await serves(first)
+})
 
+test('its simulation fails without the guard', { tags: 'long' }, async () => {
   const shop = join(first, 'src', 'shop.ts')
   writeFileSync(shop, readFileSync(shop, 'utf8').replace(/.*THE GUARD.*\n/, ''))
   await expect(run(first, 'npm', 'test')).rejects.toMatchObject({

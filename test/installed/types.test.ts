@@ -40,10 +40,10 @@ test.each([
       ['typescript-5', 'node16', 'node16'],
       ['typescript-5', 'nodenext', 'nodenext'],
       ['typescript-5', 'bundler', 'preserve'],
+      ['typescript', 'nodenext', 'nodenext'],
     ],
   ),
   ['typescript', 'node16', 'node16'],
-  ['typescript', 'nodenext', 'nodenext'],
   ['typescript', 'bundler', 'preserve'],
 ])('an ES module and CommonJS compile with %s and resolution %s', async (compiler, resolution, module) => {
   const flags = [

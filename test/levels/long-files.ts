@@ -33,12 +33,19 @@ export const longFiles: readonly string[] = [
   'bench/headline/scheduler/simulated-fleet.test.ts',
   // CI has the same ground in a cheaper test: in the simulator, the conformance suites, the shop or former-holders.
   'test/processes/{blocked-application,etcdctl,ids,member-watch,migrate,queue-import,transactions,workflows}.test.ts',
+  'test/processes/shards.test.ts',
   'src/blocks/{locks/read-write-faults,semaphores/semaphore-faults,ids/ids-faults}.test.ts',
   'src/testing/consensus/{decision-costs,paxos-faults}.test.ts',
   // Unit tests that repeat, under faults or at length, what a simulation or a shorter test checks in CI.
   'src/blocks/{locks/lock-faults,primitives/primitives-faults}.test.ts',
   'src/{protocols/paxos/all-schedules,testing/consensus/pbft-faults}.test.ts',
   'test/soak/places/region-drill.test.ts',
-  // In the browser, CI has the console's main pages, signing in, config, topics and transactions.
+  // In the browser, CI has the console's main pages, signing in, config, workflows and repairs.
   'test/browser/{actors,agora,compute,files,gateway,lab,observe,shards,site,streams,traffic-page}.test.ts',
+  'test/browser/{topics,transactions}.test.ts',
+  // Every test in these is tagged. The list spares CI a process for each file.
+  'test/processes/{actor-homes,agora-hosts,console-traces,home-tools,quiet-demo,rolling-deploy,scaling-tutorial}.test.ts',
+  'test/compatibility/{moved,peers,queues,upgrade-under-load}.processes.test.ts',
+  'test/conformance/{hosted-certificates,size/million,workflow-search}.test.ts',
+  'test/browser/stuck-work.test.ts',
 ]

@@ -277,7 +277,7 @@ const oldSecret = 'the first secret of this cluster'
 const newSecret = 'the second secret of this cluster'
 
 describe('a cluster with a secret', () => {
-  test('keeps out who does not know it, and changes it while it serves', async () => {
+  test('keeps out who does not know it, and changes it while it serves', { tags: 'long' }, async () => {
     const folder = scratchFolder('secrets')
     const fileOf = (id: number): string => join(folder, `secret-${id}`)
     const writeSecrets = (...secrets: readonly string[]): void => {

@@ -3,16 +3,19 @@ import { join } from 'node:path'
 import { type Althing, open } from 'althing'
 import { afterAll, beforeAll, expect, onTestFailed, test } from 'vitest'
 import { reservePorts } from '../engines/servers/reserve-ports.ts'
+import { effort } from '../levels/level.ts'
 import { openAccounts } from './support/accounts.ts'
 import { Child, fixture, killAllChildren } from './support/child.ts'
-import { eventually, patienceMs } from './support/eventually.ts'
+import { eventually, patienceMs, pause } from './support/eventually.ts'
 import { NodeCluster, timeout } from './support/node-cluster.ts'
 import { removeScratchFolders, scratchFolder } from './support/scratch-folder.ts'
 
 type Accounts = ReturnType<typeof openAccounts>
 
-const ids = Array.from({ length: 48 }, (_, i) => `account${i}`)
+const ids = Array.from({ length: effort(24, 48) }, (_, i) => `account${i}`)
 const patiently = { timeoutMs: 55_000 }
+/** Without a rest, the payers take all the processor time that they can get. */
+const restMs = effort(300, 0)
 let cluster: NodeCluster
 let althing: Althing
 let accounts: Accounts
@@ -52,6 +55,7 @@ class Payer {
     while (!isOver()) {
       this.#note(await accounts.call(id, 'pay', to, patiently), ++this.paid)
       this.#note(await accounts.call(id, 'read', undefined, patiently), this.paid)
+      if (restMs > 0) await pause(restMs)
     }
   }
 
@@ -132,7 +136,9 @@ test('every call and tell has its effect once, while hosts are killed, paused be
   await expect.poll(booked, { timeout: patienceMs }).toEqual(payers.map(({ paid }) => Math.floor(paid / 10)))
 })
 
-test('a restored backup and a migrated store have the state, and carry out the tells that were owed', async () => {
+test('a restored backup and a migrated store have the state, and carry out the tells that were owed', {
+  tags: 'long',
+}, async () => {
   const source = await NodeCluster.startInsecure(1)
   const folder = scratchFolder('actors')
   await using old = await open(source.url, { timeout })

@@ -5,11 +5,13 @@ import { type Althing, open } from 'althing'
 import { openClusterStore } from 'althing/engines'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { reservePorts } from '../engines/servers/reserve-ports.ts'
+import { effort } from '../levels/level.ts'
 import { Child, killAllChildren } from './support/child.ts'
-import { eventually } from './support/eventually.ts'
+import { eventually, pause } from './support/eventually.ts'
 import { NodeCluster, world } from './support/node-cluster.ts'
 import { removeScratchFolders, scratchFolder } from './support/scratch-folder.ts'
 
+const restMs = effort(10, 0)
 let folder: string
 let old: NodeCluster
 
@@ -70,6 +72,7 @@ class Load {
         ],
       })
       this.acknowledged = i
+      if (restMs > 0) await pause(restMs)
     }
   }
 }

@@ -34,7 +34,9 @@ function flipBits({ storeFolder }: ClusterMember): number {
   return names.length
 }
 
-test('a blob survives a kill while it is written, flipped bits, and the replacement of a node', async () => {
+test('a blob survives a kill while it is written, flipped bits, and the replacement of a node', {
+  tags: 'long',
+}, async () => {
   const cluster = await NodeCluster.startInsecure(3)
   await using althing = await open(cluster.url, { world, timeout: '120s' })
   const blobs = (await althing.raw.openBlobs?.()) as Blobs

@@ -42,7 +42,7 @@ test('every block has rows, or a reason to have none', () => {
 })
 
 for (const [engine, kind] of Object.entries(engines)) {
-  if (!effort(['postgres', 'redis', 'cluster'].includes(engine), true)) continue
+  if (!effort(['postgres', 'redis'].includes(engine), true)) continue
   // etcd keeps no topics.
   const blocks = Object.entries(operations).filter(([block]) =>
     engine === 'shards' ? block === 'store' : engine !== 'etcd' || block !== 'topics',

@@ -17,7 +17,7 @@ import { clusterName, NodeCluster, timeout, world } from './support/node-cluster
 import { ownCopy } from './support/own-copy.ts'
 import { removeScratchFolders } from './support/scratch-folder.ts'
 
-const clients = 10
+const clients = effort(5, 10)
 const judgeWithinMs = 180_000
 
 afterAll(async () => {
@@ -37,7 +37,7 @@ interface Aftermath {
 
 describe.each(
   effort(
-    [{ size: 3, fireMs: 20_000 }],
+    [{ size: 3, fireMs: 10_000 }],
     [
       { size: 3, fireMs: 36_000 },
       { size: 5, fireMs: 30_000 },

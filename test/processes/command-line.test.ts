@@ -228,7 +228,8 @@ describe('Ctrl-C leaves no process behind', () => {
     await eventually('the whole family has ended', () => !family.some(isAlive))
   }
 
-  test('after up', async () => {
+  // The demo runs `up` too.
+  test('after up', { tags: 'long' }, async () => {
     const child = Child.command(['up', '--nodes', '3', '--data', join(folder, 'second'), '--json'])
     await eventually('the cluster', () => jsonOf(child.lines[0]))
     await expectNoneLeft(child, 3)

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { open } from 'althing'
 import type { ComputeWorkerOptions } from 'althing/compute'
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { effort } from '../levels/level.ts'
 import { Child, fixture, killAllChildren } from './support/child.ts'
 import { eventually, patienceMs } from './support/eventually.ts'
 import { NodeCluster, timeout } from './support/node-cluster.ts'
@@ -131,7 +132,7 @@ test('the two files on the page of tasks run as they stand', async () => {
 onLinux(
   'each result counts once when workers and the scheduler are killed, and no process or file is left',
   async () => {
-    const cluster = await NodeCluster.start(3, { blocks: ['compute'], prefixes: ['/effects/'] })
+    const cluster = await NodeCluster.start(effort(1, 3), { blocks: ['compute'], prefixes: ['/effects/'] })
     const { url } = cluster
     await using althing = await cluster.open({ timeout })
     const { compute, raw } = althing
@@ -170,7 +171,7 @@ onLinux(
     })
     const spinning = await compute.submit('spin', pidFile, patient)
     const submitted = await Promise.all(
-      Array.from({ length: 60 }, () => compute.submit('effect', gate, patient)),
+      Array.from({ length: effort(20, 60) }, () => compute.submit('effect', gate, patient)),
     )
     const under = (key: string) => raw.range({ key: `${key}/`, end: `${key}0` })
     await eventually('three have saved', async () => (await under('/althing/compute/saved')).count >= 3)

@@ -3,6 +3,7 @@ import type { Althing } from 'althing'
 import type { LiveSet } from 'althing/coordination'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { slack } from '../engines/slack.ts'
+import { effort } from '../levels/level.ts'
 import { Child, fixture, killAllChildren } from './support/child.ts'
 import { eventually, pause } from './support/eventually.ts'
 import { NodeCluster, timeout } from './support/node-cluster.ts'
@@ -13,7 +14,7 @@ let other: Althing
 let live: LiveSet
 
 beforeAll(async () => {
-  cluster = await NodeCluster.start(3, { blocks: ['discovery'] })
+  cluster = await NodeCluster.start(effort(1, 3), { blocks: ['discovery'] })
   other = await cluster.open({ timeout })
   live = other.discovery.watch('api')
   await live.ready

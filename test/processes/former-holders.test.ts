@@ -1,7 +1,8 @@
-// Every kind of right, held by a real process that is held up, stopped or killed; the others and the cluster of three are real too.
+// Every kind of right, held by a real process that is held up, stopped or killed; the others and the cluster are real too.
 import { type Althing, open, textCodec } from 'althing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { slack } from '../engines/slack.ts'
+import { effort } from '../levels/level.ts'
 import { Child, fixture, killAllChildren } from './support/child.ts'
 import { eventually, pause } from './support/eventually.ts'
 import { NodeCluster, timeout, world } from './support/node-cluster.ts'
@@ -12,8 +13,8 @@ const ttlMs = 3_000 * slack
 const blockedMs = ttlMs * 2.5
 /** Longer than the ttl, and than what the fixture takes for a stop. */
 const stoppedMs = Math.max(8_000, ttlMs * 2)
-/** Of each kind of right: of four kinds 10,000. */
-const staleWrites = 2_500
+/** Of each kind of right: of four kinds 10,000 in the long tests. */
+const staleWrites = effort(100, 2_500)
 
 /** Who has it now, as the other process has it from the store. */
 interface Successor {
@@ -87,7 +88,7 @@ const kinds: readonly Kind[] = [
 ]
 
 beforeAll(async () => {
-  cluster = await NodeCluster.startInsecure(3)
+  cluster = await NodeCluster.startInsecure(effort(1, 3))
   other = await open(cluster.url, { world, timeout })
 })
 

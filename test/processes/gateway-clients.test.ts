@@ -99,7 +99,8 @@ const clients: readonly {
 
 for (const { name, calls, prints } of clients) {
   const isInstalled = spawnSync(calls[0]?.[0] ?? '', ['--version']).error === undefined
-  test(`${name} is served`, async ({ skip }) => {
+  // Java takes seconds to compile its client.
+  test(`${name} is served`, { tags: name === 'java' ? ['long'] : [] }, async ({ skip }) => {
     if (!isInstalled) skip(`${name} is not installed`)
     let printed = ''
     for (const [command, ...args] of calls) {

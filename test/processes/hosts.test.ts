@@ -55,6 +55,7 @@ function recovers(backends: Backend[], probes: ProbeName[], faults = everyFault(
 describe('recovery from network faults between several hosts', () => {
   test(
     'a secured cluster, briefly',
+    { tags: 'long' },
     recovers([cluster], ['watch', 'queue', 'actors', 'replicas'], [isolate('app1'), forget]),
   )
   test('etcd at a new address', recovers([etcd(1)], ['watch', 'shortTimeout'], [move('etcd1')]))

@@ -5,6 +5,7 @@ import { NatsServers, natsUnavailable } from '../engines/servers/nats-servers.ts
 import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
 import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
 import { temporaryFolder } from '../engines/servers/server-process.ts'
+import { effort } from '../levels/level.ts'
 import { effectPrefix } from './fire/job-steps.ts'
 import { jobStorm, type JobStormOptions } from './fire/job-storm.ts'
 import { killAllChildren } from './support/child.ts'
@@ -24,7 +25,7 @@ function single(server: Server, url: string): Engine {
 }
 
 async function cluster(group?: string): Promise<Engine> {
-  const nodes = await NodeCluster.start(3, { blocks: ['queues'], prefixes: [effectPrefix], group })
+  const nodes = await NodeCluster.start(effort(1, 3), { blocks: ['queues'], prefixes: [effectPrefix], group })
   const url = group === undefined ? nodes.url : `${nodes.url}?shards=${group}&count=2`
   // Only an operator can create a sharded store.
   if (group !== undefined)
@@ -65,13 +66,14 @@ const engines: readonly [name: string, start: () => Promise<Engine>, unavailable
 ]
 
 async function expectEachEffectOnce({ url, ...options }: Engine): Promise<void> {
+  const jobs = effort(400, 2_000)
   const { acknowledged, done, lost, doubled, dead } = await jobStorm(url, {
-    jobs: 2_000,
+    jobs,
     kills: 1,
-    places: 3,
+    places: effort(2, 3),
     ...options,
   })
-  expect(acknowledged).toBeGreaterThanOrEqual(2_000)
+  expect(acknowledged).toBeGreaterThanOrEqual(jobs)
   expect(done).toBeGreaterThanOrEqual(acknowledged)
   expect({ lost, doubled, dead }).toEqual({ lost: [], doubled: [], dead: 0 })
 }

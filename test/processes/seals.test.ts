@@ -147,35 +147,41 @@ async function tokenOf({ locks }: Althing): Promise<number> {
 const lacksServers = [...servers, ...others].some(([, missing]) => missing !== undefined)
 const keysOnly = { withoutTopics: true, withoutBlobs: true }
 
-test.skipIf(lacksServers)('a restored dump moves from engine to engine, and its tokens rise', async () => {
-  const [source, redis, cluster, etcd, nats] = await Promise.all([
-    restoredPostgres(),
-    servers[1][2](),
-    servers[3][2](),
-    others[0][2](),
-    others[1][2](),
-  ])
-  let from = await open(source, options)
-  onTestFinished(() => from.close())
-  await using plain = await open(etcd, options)
-  const move = { ...keysOnly, world: plain.world }
-  await expect(Migration.plan({ ...move, from: from.raw, to: plain.raw })).rejects.toThrow(
-    /etcdutl .* --bump-revision \d{11}/,
-  )
-  for (const url of [newFolder(), nats, cluster, `${cluster}?shards=s`, redis, `${source}?schema=next`]) {
-    const token = await tokenOf(from)
-    await using to = await open(url, options)
-    const batches = to.raw.watch({ key: 'kept' })[Symbol.asyncIterator]()
-    await batches.next()
-    await (await Migration.begin({ ...move, from: from.raw, to: to.raw })).cutOver()
-    expect(((await batches.next()).value as { revision: number }).revision, url).toBeGreaterThanOrEqual(token)
-    await Promise.all([from.close(), to.close()])
-    from = await open(url, options)
-    expect((await from.store.get('kept'))?.value, url).toBe(1)
-    expect(await tokenOf(from), url).toBeGreaterThan(token)
-    await from.queues.open('q').add(1)
-  }
-})
+test.skipIf(lacksServers)(
+  'a restored dump moves from engine to engine, and its tokens rise',
+  { tags: 'long' },
+  async () => {
+    const [source, redis, cluster, etcd, nats] = await Promise.all([
+      restoredPostgres(),
+      servers[1][2](),
+      servers[3][2](),
+      others[0][2](),
+      others[1][2](),
+    ])
+    let from = await open(source, options)
+    onTestFinished(() => from.close())
+    await using plain = await open(etcd, options)
+    const move = { ...keysOnly, world: plain.world }
+    await expect(Migration.plan({ ...move, from: from.raw, to: plain.raw })).rejects.toThrow(
+      /etcdutl .* --bump-revision \d{11}/,
+    )
+    for (const url of [newFolder(), nats, cluster, `${cluster}?shards=s`, redis, `${source}?schema=next`]) {
+      const token = await tokenOf(from)
+      await using to = await open(url, options)
+      const batches = to.raw.watch({ key: 'kept' })[Symbol.asyncIterator]()
+      await batches.next()
+      await (await Migration.begin({ ...move, from: from.raw, to: to.raw })).cutOver()
+      expect(((await batches.next()).value as { revision: number }).revision, url).toBeGreaterThanOrEqual(
+        token,
+      )
+      await Promise.all([from.close(), to.close()])
+      from = await open(url, options)
+      expect((await from.store.get('kept'))?.value, url).toBe(1)
+      expect(await tokenOf(from), url).toBeGreaterThan(token)
+      await from.queues.open('q').add(1)
+    }
+  },
+)
 
 test.skipIf(lacksServers)('0.3 refuses a skip that it cannot read', { tags: 'long' }, async ({ skip }) => {
   const release = await cachedRelease('90648135')

@@ -5,6 +5,7 @@ import { createGateway, type Gateway } from 'althing/traffic'
 import { NodeHttpProxyHost } from 'althing/world'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
+import { effort } from '../levels/level.ts'
 import { Child, fixture, killAllChildren } from './support/child.ts'
 import { eventually } from './support/eventually.ts'
 import { NodeCluster } from './support/node-cluster.ts'
@@ -14,7 +15,7 @@ let althing: Althing
 let gateway: Gateway
 
 beforeAll(async () => {
-  cluster = await NodeCluster.start(3, { blocks: ['sessions', 'discovery'] })
+  cluster = await NodeCluster.start(effort(1, 3), { blocks: ['sessions', 'discovery'] })
   althing = await cluster.open()
   gateway = await createGateway(
     { world: althing.world, http: new NodeHttpProxyHost(), directory: althing.discovery },
@@ -54,9 +55,12 @@ class Talker {
 test('no message is lost or has its effect twice, whether workers are drained or killed', async () => {
   const workers = [await startWorker(), await startWorker()]
   const talkers = Array.from({ length: 12 }, () => new Talker())
-  const talking = setInterval(() => {
-    for (const each of talkers) each.say()
-  }, 5)
+  const talking = setInterval(
+    () => {
+      for (const each of talkers) each.say()
+    },
+    effort(50, 5),
+  )
   const goesOn = async (): Promise<void> => {
     const from = talkers.map(({ heard }) => heard.length)
     await eventually('everybody is answered', () =>
@@ -64,7 +68,7 @@ test('no message is lost or has its effect twice, whether workers are drained or
     )
   }
   try {
-    for (const end of ['drain', 'kill', 'drain', 'kill']) {
+    for (const end of effort(['drain', 'kill'], ['drain', 'kill', 'drain', 'kill'])) {
       await goesOn()
       workers.push(await startWorker())
       const oldest = workers.shift() as Child

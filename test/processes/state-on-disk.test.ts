@@ -62,7 +62,7 @@ describe('a folder with its keys on disk', () => {
     const random = new SeededRandom(1)
     const folder = await filled(smallCache, 50)
     let acknowledged = 50
-    for (let kills = 0; kills < effort(3, 200); kills++) {
+    for (let kills = 0; kills < effort(2, 200); kills++) {
       const child = writer(folder, smallCache, Infinity)
       await expectWhole(child, acknowledged)
       await child.event({ event: 'taken' })
@@ -95,7 +95,7 @@ describe('a folder with its keys on disk', () => {
     const random = new SeededRandom(3)
     const intact = await filled(smallCache, 400)
     let refusals = 0
-    for (let round = 0; round < effort(3, 150); round++) {
+    for (let round = 0; round < effort(1, 150); round++) {
       const folder = scratchFolder('damaged')
       cpSync(intact, folder, { recursive: true, filter: (path) => !statSync(path).isSocket() })
       const files = engineFiles(join(folder, 'store')).filter((file) => statSync(file).size > 0)

@@ -7,6 +7,7 @@ import {
   publishClosing,
   readHistory,
 } from '../../src/blocks/streams/sim/click-job.ts'
+import { effort } from '../levels/level.ts'
 import { Child, fixture, killAllChildren } from './support/child.ts'
 import { eventually, Hopeless, pause } from './support/eventually.ts'
 import { NodeCluster, world } from './support/node-cluster.ts'
@@ -18,7 +19,7 @@ afterAll(async () => {
 })
 
 test('a stream job gives the results of a batch computation, while its processes are killed and join', async () => {
-  const cluster = await NodeCluster.start(3, { blocks: ['streams', 'topics'] })
+  const cluster = await NodeCluster.start(effort(1, 3), { blocks: ['streams', 'topics'] })
   onTestFinished(() => cluster.stop())
   await using althing = await cluster.open()
   const topics = clickTopics(althing.topics)

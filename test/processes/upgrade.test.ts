@@ -61,7 +61,7 @@ function upgrade({ command: script, entry }: PreviousRelease): void {
     await within('a client of the previous release closes', holder.close())
   })
 
-  test('has groups and members that come and go from then on', async () => {
+  test('has groups and members that come and go from then on', { tags: 'long' }, async () => {
     expect(await operator(cluster, 'group', 'create', 'new')).toMatchObject({ isServing: true })
     const althing = await open(`${cluster.url}/new`, { world, timeout, clusterId: clusterName })
     await althing.store.put('a', 1)

@@ -107,13 +107,14 @@ export class ReleaseTree {
   }
 
   /** Points every import of a public export, and the `althing` command, at the current build. */
-  async link(): Promise<void> {
+  async link({ hasFixtures = true } = {}): Promise<void> {
     for (const file of this.files(['{apps,bench,docs,src,test}/**/*.ts'])) this.#linkImports(file)
     // Tests start their fixtures from `dist`.
     const compiler = join(packageFolder, 'node_modules/typescript/bin/tsc')
-    await promisify(execFile)(process.execPath, [compiler, '-p', 'tsconfig.build.json', '--noCheck'], {
-      cwd: this.folder,
-    })
+    if (hasFixtures)
+      await promisify(execFile)(process.execPath, [compiler, '-p', 'tsconfig.build.json', '--noCheck'], {
+        cwd: this.folder,
+      })
     const current = importPathsOf(packageFolder)
     for (const [entry, path] of this.#entries) {
       const target = current[path]?.replace('.d.ts', '.js')
@@ -122,6 +123,7 @@ export class ReleaseTree {
       this.write(`dist/${entry.replace(/ts$/, 'js')}`, `export * from '${inBuild(target)}'\n`)
     }
     const command = 'dist/src/cli/main.js'
+    this.write(command, '')
     rmSync(join(this.folder, command))
     symlinkSync(join(packageFolder, command), join(this.folder, command))
     for (const file of ['dist/src/cli/main.cjs', 'dist/chunks/key-commands.cjs'])

@@ -11,7 +11,7 @@ import { leaseIds, RandomRequests } from './random-requests.ts'
 
 const [seed, steps] = [
   Number(process.env['ETCD_DOOR_SEED'] ?? 1),
-  Number(process.env['ETCD_DOOR_STEPS'] ?? effort(400, 800)),
+  Number(process.env['ETCD_DOOR_STEPS'] ?? effort(150, 800)),
 ]
 const ownFields = new Set(['clusterId', 'memberId', 'raftTerm', 'cluster_id', 'member_id', 'raft_term'])
 

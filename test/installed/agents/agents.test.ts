@@ -13,6 +13,7 @@ import { NodeCluster } from '../../processes/support/node-cluster.ts'
 import { packageFolder } from '../../processes/support/package-folder.ts'
 import { removeScratchFolders, scratchFolder } from '../../processes/support/scratch-folder.ts'
 import { run } from '../user-folder.ts'
+import { level } from '../../levels/level.ts'
 import { ChatClient } from './chat-client.ts'
 import { Fleet } from './fleet.ts'
 import { thinking } from './thinking.ts'
@@ -40,7 +41,8 @@ beforeAll(async () => {
   )
   const { pg } = JSON.parse(readFileSync(join(packageFolder, 'package.json'), 'utf8')).devDependencies
   await run(folder, 'npm', 'install', '--no-audit', '--no-fund', '--prefer-offline', `pg@${pg}`)
-  await npm('run', 'build')
+  // CI runs only `npm test`, which compiles too.
+  if (level === 'long') await npm('run', 'build')
 })
 
 afterAll(async () => {

@@ -6,6 +6,7 @@ import { afterAll, beforeEach, describe, expect, onTestFinished, test } from 'vi
 import { version } from '../../../src/core/base/version.ts'
 import { hasOpenssl, TestAuthority } from '../../../src/world/certificates.test-support.ts'
 import { removeScratchFolders, scratchFolder } from '../support/scratch-folder.ts'
+import { effort } from '../../levels/level.ts'
 import { backupOf, chartFolder, helm, manifestOf, nodesOf, render } from './chart.ts'
 import { dockerCompose, renderServices } from './compose.ts'
 import { findProgram, inDeploy, missing, present, type Program } from './deployment.ts'
@@ -143,8 +144,13 @@ describe('the Helm chart', () => {
 
   test.each([
     ['security.certificates=nodes', false],
-    ['http.certificate=web,doors.certificate=doors', false],
-    ['http.insecure=true,doors.insecure=true', true],
+    ...effort<[string, boolean][]>(
+      [],
+      [
+        ['http.certificate=web,doors.certificate=doors', false],
+        ['http.insecure=true,doors.insecure=true', true],
+      ],
+    ),
   ])('with %s, a node opens its doors, passes its probes and is backed up', async (values, isOpen) => {
     const manifests = render(
       values,

@@ -141,7 +141,9 @@ class JobStorm {
 
   #start(step: Step | 'none'): Child {
     // The more jobs, the longer a process lives: most of a long run is work, not beginning anew.
-    const times = 1 + Math.ceil(((this.#started * 7) % 20) * Math.max(1, this.#options.jobs / 10_000))
+    const { jobs } = this.#options
+    const times =
+      1 + Math.ceil(((this.#started * 7) % Math.min(20, Math.ceil(jobs / 100))) * Math.max(1, jobs / 10_000))
     this.#started += 1
     const child = Child.script(fixture('job-worker'), [this.#url, step, String(times)], {
       env: this.#options.env,

@@ -5,6 +5,7 @@ import { expect } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { type ClusterMember, clusterName, type NodeCluster, timeout, world } from '../support/node-cluster.ts'
 import { ownCopy } from '../support/own-copy.ts'
+import { effort, level } from '../../levels/level.ts'
 import { OutageMeter } from './outages.ts'
 import { FireClient, ledgerPrefix, readShared, sharedKeys } from './recorded-client.ts'
 
@@ -37,6 +38,7 @@ export class Load {
       history: this.history,
       outages: this.#outages,
       ledger: this.#ledger,
+      thinkMsMax: effort(120, undefined),
     }
     this.#players = opens.map((each, i) => new FireClient({ ...shared, name: `c${i + 1}`, open: each }))
   }
@@ -49,6 +51,9 @@ export class Load {
 
   /** Stops, and judges: nothing acknowledged may be lost, and the history must be linearizable. */
   async judge(): Promise<void> {
+    // In CI, the clients may need longer than the test for so many.
+    if (level !== 'long')
+      await eventually(`more than ${ledgerMin} ledger writes`, () => this.#ledger.size > ledgerMin)
     await Promise.all(this.#players.map((player) => player.stop()))
     const surprises = this.#players.flatMap((player) => player.surprises)
     expect(surprises, 'failures that no fault explains').toEqual([])

@@ -12,7 +12,6 @@ export const ledgerPrefix = 'ledger/'
 
 /** Long enough for an election on a busy machine: most calls then end with an answer, which tells more than a timeout. */
 const callTimeoutMs = 15_000
-const thinkMsMax = 24
 
 export interface FireClientOptions {
   readonly url: string
@@ -23,6 +22,8 @@ export interface FireClientOptions {
   readonly ledger: Map<string, number>
   /** Of another release, say. */
   readonly open?: typeof open
+  /** The longest pause between two calls. Default: 24. */
+  readonly thinkMsMax?: number | undefined
 }
 
 /** A client that never rests: reads and changes keys, and has every call and its result written down. */
@@ -41,7 +42,7 @@ export class FireClient {
   }
 
   async start(): Promise<void> {
-    const { open: openStore = open } = this.#options
+    const { open: openStore = open, thinkMsMax = 24 } = this.#options
     const althing = await openStore(this.#options.url, {
       world,
       clusterId: clusterName,

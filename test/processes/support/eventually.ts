@@ -1,7 +1,9 @@
-import { waitTimeoutMs } from '../../levels/level.ts'
+import { effort, waitTimeoutMs } from '../../levels/level.ts'
 
 /** Waits between two looks. Short against everything that is waited for, long against the cost of a look. */
 const lookEveryMs = 50
+/** A long wait looks less often. On a busy machine, the looks would slow what they wait for. */
+const maxLookEveryMs = effort(250, lookEveryMs)
 
 /** Time for what must happen, on a machine that does much else meanwhile. Not a measure of anything. */
 export const patienceMs = waitTimeoutMs
@@ -18,7 +20,7 @@ export async function eventually<T>(
   attempt: () => T | Promise<T>,
   timeoutMs: number = patienceMs,
 ): Promise<Exclude<T, undefined | false>> {
-  const endMs = performance.now() + timeoutMs
+  const startMs = performance.now()
   let last: unknown = 'not yet'
   for (;;) {
     try {
@@ -28,8 +30,9 @@ export async function eventually<T>(
       if (error instanceof Hopeless) throw error
       last = error
     }
-    if (performance.now() > endMs) throw new Error(`${what}: not within ${timeoutMs} ms`, { cause: last })
-    await pause(lookEveryMs)
+    const waitedMs = performance.now() - startMs
+    if (waitedMs > timeoutMs) throw new Error(`${what}: not within ${timeoutMs} ms`, { cause: last })
+    await pause(Math.min(Math.max(lookEveryMs, waitedMs / 20), maxLookEveryMs))
   }
 }
 
