@@ -7,7 +7,7 @@ import { compareThroughput, defaultRounds, roundsText, type Throughput } from '.
 const counters = 1_000
 const featured: Featured = {
   what: { en: 'durable remote calls on Redis', zh: 'Redis 上的持久远程调用' },
-  rival: { en: 'a bare Lua script', zh: '单个 Lua 脚本' },
+  rival: { en: 'none: a bare Lua script is a lower bound on cost', zh: '无：单个 Lua 脚本是开销的下限' },
 }
 
 export const actorsHeadline: Headline = {
@@ -24,14 +24,14 @@ async function measureActors(options: Rounds): Promise<Comparison> {
     ours = await startOurCounters('redis')
     return {
       summary: `increments per second of ${count(counters)} counters with 100 bytes of state`,
-      rivals: [featured.rival.en],
+      rivals: ['a bare Lua script (lower bound on cost)'],
       rows: await compareThroughput(
         featured,
         { ours: increments(ours), theirs: increments(theirs) },
         options,
       ),
       method: [
-        `Both use ${ours.description}. The script takes one pipelined round trip. An actor call takes two: over TCP to its host, which shares the callers' process, and from there to Redis.`,
+        `Both use ${ours.description}. The script is no rival: it has no mailbox, ownership or code of yours, and takes one pipelined round trip. An actor call takes two: over TCP to its host, which shares the callers' process, and from there to Redis.`,
         `${roundsText(options)} The run fails if any update is lost or duplicated.`,
       ],
     }
