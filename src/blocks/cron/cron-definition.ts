@@ -6,7 +6,7 @@ import { invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { keySegment, leaseTtlMs } from '../../core/block/names.ts'
 import { type CronTimes, cronTimes, intervalTimes } from './cron-times.ts'
-import type { CronDefinition, ScheduleOptions } from './cron-types.ts'
+import type { CronDefinition, MissedPolicy, ScheduleOptions } from './cron-types.ts'
 import { checkOptionNames, type Setting } from '../../core/contracts/call-options.ts'
 
 /** The default values of the options. */
@@ -58,8 +58,8 @@ export function cronDefinition(given: ScheduleOptions, setting: Setting = {}): C
   const definition: CronDefinition = {
     ...timesOf(options),
     timeZone: options.timeZone ?? cronDefaults.timeZone,
-    missed: oneOf('missed', options.missed ?? cronDefaults.missed, ['skip', 'run-once', 'run-all']),
-    missedMax: wholeNumber('missedMax', options.missedMax ?? cronDefaults.missedMax, 1, 500),
+    missed: missedPolicy(options.missed ?? cronDefaults.missed),
+    missedMax: missedLimit('missedMax', options.missedMax ?? cronDefaults.missedMax),
     startWithinMs: durationArgument('startWithin', options.startWithin ?? cronDefaults.startWithin),
     overlap: oneOf('overlap', options.overlap ?? cronDefaults.overlap, ['skip', 'queue', 'allow']),
     runsMax: wholeNumber('runsMax', options.runsMax ?? cronDefaults.runsMax, 1, 100),
@@ -75,6 +75,14 @@ export function cronDefinition(given: ScheduleOptions, setting: Setting = {}): C
   }
   timesOfDefinition(definition)
   return definition
+}
+
+export function missedPolicy(given: MissedPolicy): MissedPolicy {
+  return oneOf('missed', given, ['skip', 'run-once', 'run-all'])
+}
+
+export function missedLimit(field: string, given: number): number {
+  return wholeNumber(field, given, 1, 500)
 }
 
 /** A schedule that allows more attempts is safe to repeat, whether its run threw or was interrupted. */

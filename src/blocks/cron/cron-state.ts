@@ -13,6 +13,8 @@ import { timeText } from './cron-times.ts'
 
 /** A schedule that is further ahead than this was moved there by a wrong clock. */
 const maxSkewMs = 60_000
+/** Beside its missed occurrences, a catch-up has room for this many recent ones, and as many that fall due during it. */
+const catchUpRoom = 100
 
 /** All that the store knows of a schedule but its history: one value under one key, so that each change is one comparison. */
 export interface CronState {
@@ -20,6 +22,8 @@ export interface CronState {
   /** Every occurrence up to here has been decided, once and for all. */
   readonly decidedUntilMs: number
   readonly paused?: CronPause
+  /** `'run-all'` is working off a backlog, so new occurrences queue behind it whatever `overlap` says. */
+  readonly isCatchingUp?: true | undefined
   /** To be run, in this order. */
   readonly waiting: readonly CronPending[]
   readonly running: readonly CronActive[]
@@ -58,19 +62,24 @@ export class CronChange {
 
   /** Decides every occurrence up to `nowMs` that is not decided yet. */
   decide(times: CronTimes, nowMs: number): void {
-    const { definition, decidedUntilMs, paused } = this.#state
+    const { definition, decidedUntilMs, paused, isCatchingUp, waiting, running } = this.#state
     if (paused !== undefined) return
-    const max = Math.max(definition.missedMax, definition.runsMax) + 1
+    const { missed, missedMax, runsMax } = definition
+    const max = missed === 'run-all' ? missedMax + catchUpRoom : Math.max(missedMax, runsMax) + 1
     const due = times.between(decidedUntilMs, nowMs, max)
     const last = due.at(-1)
     if (last === undefined) return
     this.#set({ decidedUntilMs: last })
     const late = due.filter((atMs) => atMs < nowMs - definition.startWithinMs)
     const prompt = due.slice(late.length)
+    // Several are due at once only after downtime, even if that was shorter than `startWithin`.
+    const isBehind =
+      late.length > 0 || due.length > 1 || (isCatchingUp && waiting.length + running.length > 0)
+    this.#set({ isCatchingUp: (missed === 'run-all' && isBehind) || undefined })
     this.#decideMissed(late, prompt)
     const skipped = prompt.filter((atMs, index) => !this.#admit(atMs, index === 0 ? late.length : 0))
     // The first one would have stood for those that were missed.
-    if (definition.missed === 'run-once' && skipped[0] !== undefined && skipped[0] === prompt[0])
+    if (missed === 'run-once' && skipped[0] !== undefined && skipped[0] === prompt[0])
       this.#recordUnrun('missed', late)
     this.#recordUnrun('skipped', skipped)
   }
@@ -166,10 +175,12 @@ export class CronChange {
 
   #admit(atMs: number, lateBefore: number): boolean {
     const { definition, waiting, running } = this.#state
-    const { overlap, runsMax, missed } = definition
+    const { overlap, runsMax, missed, missedMax } = definition
+    // Runs that take longer than their interval would never catch up.
+    if (waiting.length >= missedMax + 2 * catchUpRoom) this.#set({ isCatchingUp: undefined })
     const busy = waiting.length + running.length
     const isFull = { skip: busy > 0, queue: waiting.length >= runsMax, allow: busy >= runsMax }
-    if (isFull[overlap]) return false
+    if (isFull[overlap] && this.#state.isCatchingUp !== true) return false
     this.#enqueue(pendingAt(atMs, 'scheduled', missed === 'run-once' ? lateBefore : 0))
     return true
   }
