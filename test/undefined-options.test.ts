@@ -382,6 +382,7 @@ describe('an option that is `undefined` counts as not given, by', () => {
       expect(job).toMatchObject({ data: 7, header: { type: 'number', version: 1 } })
       await job?.reject('no')
       expect(await to.replay(none('ReplayOptions'))).toHaveLength(1)
+      await to.repeat('none', 0, { every: '365d', missed: undefined, maxMissed: undefined })
       const batched = queues.open<number>('batched')
       batched.processBatch(([first]) => first?.succeed(8), none('JobBatchOptions'))
       const debounced = await batched.debounce('a', 1, { ...none('DebounceOptions'), delay: 10 })

@@ -177,6 +177,17 @@ describe.skipIf(isAbsent)('on tables', () => {
     expect((await tick.history('far')).steps).toEqual([])
   })
 
+  test("a schedule with 'run-all' starts the runs that were due without a worker", async () => {
+    const { worker, caller, ids } = await scene()
+    const bill = caller.workflows.open('bill')
+    await bill.repeat('ada', null, { every: 200, missed: 'run-all' })
+    const [{ nextAtMs } = { nextAtMs: 0 }] = await bill.repeats()
+    await expect.poll(() => Date.now()).toBeGreaterThan(nextAtMs + 600)
+    worker.workflows.open('bill', async () => {})
+    const due = [0, 200, 400, 600].map((ms) => `ada@${nextAtMs + ms}`)
+    await expect.poll(async () => (await ids()).slice(0, 4)).toEqual(due)
+  })
+
   test('a stale fence refuses a signal and a termination, and a valid one refuses neither', async () => {
     const { caller } = await scene()
     const order = caller.workflows.open('order')

@@ -11,6 +11,8 @@ export const distantDefaults: Readonly<Record<string, readonly string[]>> = {
   'actors defaultPartitions': ['ActorsOptions.partitions'],
   'cache memoryCacheDefaults.entriesMax': ['MemoryOptions.entriesMax'],
   'cache memoryCacheDefaults.policy': ['MemoryOptions.policy'],
+  'cron cronDefaults.missed': ['RepeatOption.missed', 'RepeatedStartOptions.missed'],
+  'cron cronDefaults.missedMax': ['RepeatOption.maxMissed', 'RepeatedStartOptions.maxMissed'],
   'dev-command --port': ['althing dev --port'],
   'dev-command --http-port': ['althing dev --http-port'],
   'cluster cacheBytesDefault': [

@@ -42,10 +42,17 @@ import type { QueueLink } from './queue-link.ts'
 import { type QueueOverview, type ReplayOptions, replayNames } from './queue-overview.ts'
 import { checkProducerSettings } from './producer-settings.ts'
 import { type QueueSettingsOptions, settingNames } from './queue-settings.ts'
+import { isOfWorkflow } from './queue-keys.ts'
 import { type ReceivedJob, type ReceiveOptions, Receiver } from './receiver.ts'
 import { checkRepeatId, listRepeats, type RepeatedJob, type RepeatOption, setRepeat } from './repeats.ts'
 import type { JobHandler, JobWorker, WorkerOptions } from './worker.ts'
-import { callNames, callOptions, checkOptionNames, writeNames } from '../../core/contracts/call-options.ts'
+import {
+  callNames,
+  callOptions,
+  checkOptionNames,
+  newOption,
+  writeNames,
+} from '../../core/contracts/call-options.ts'
 import { type Listing, listing, pagedListing } from '../../core/contracts/listing.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { type JobFilter, type JobSummary } from './job-finder.ts'
@@ -159,7 +166,7 @@ export interface QueueParts {
 }
 
 const queueOptionNames = [...settingNames, 'keepFor', 'schema', 'type', 'maxJobs', 'jobsMax', 'waitTimeout']
-const repeatOptionNames = ['cron', 'timeZone', 'every', 'standalone']
+const repeatOptionNames = ['cron', 'timeZone', 'every', 'missed', 'maxMissed', 'standalone']
 const maxHoldMs = 30 * 86_400_000
 const lookMs = 50
 /** Without counting again a tenth of the free places is filled, for a second at most. */
@@ -382,7 +389,12 @@ export class Queue<Payload = unknown, Result = unknown> {
     const code = { declarer: () => this.#parts.declarer(), nowMs: () => world.clock.wallMs() }
     const isCode = !standalone && options.fence === undefined && !keeps(world, 'declared-schedules')
     const key = keys.of('repeats', keySegment('id', id))
-    await setRepeat(store, key, options, header, text, options, isCode ? code : undefined)
+    // Release 0.5 ignored these names here. It had no schedules of workflows.
+    const read = (name: 'missed' | 'maxMissed'): unknown =>
+      isOfWorkflow(keys.name) ? options[name] : newOption(world, name, options[name])
+    const { cron, timeZone, every } = options
+    const schedule = { cron, timeZone, every, missed: read('missed'), maxMissed: read('maxMissed') }
+    await setRepeat(store, key, schedule, header, text, options, isCode ? code : undefined)
     if (!isCode) this.#parts.withdraw(id)
   }
 

@@ -10,8 +10,10 @@ import { pause } from '../../core/contracts/waiting.ts'
 import type { Timer } from '../../core/contracts/world.ts'
 import { textHash } from '../../core/base/text-hash.ts'
 import { exactJson } from '../../core/base/exact-json.ts'
+import type { Lenient } from '../../core/base/lenient.ts'
 import { commandLine, logStuck, type StuckWork } from '../../core/block/stuck-work.ts'
 import { type CronTimes, cronTimes, intervalTimes, timesText } from '../cron/cron-times.ts'
+import type { MissedPolicy } from '../cron/cron-types.ts'
 import {
   declarationIn,
   type Declarer,
@@ -28,6 +30,7 @@ import type { Chore } from './claims/chore.ts'
 import type { Membership } from './claims/membership.ts'
 import { additionOf } from './job-addition.ts'
 import { bodyOf, encodeRecord, headerOf, jobBody, type JobHeader } from './job-record.ts'
+import { dueOccurrence, type MissedRule, missedRule } from './missed-repeats.ts'
 import { lastSegment, type QueueKeys } from './queue-keys.ts'
 import type { QueueLink } from './queue-link.ts'
 import { wasLost } from '../../core/block/lost-key.ts'
@@ -40,6 +43,13 @@ export interface RepeatOption {
   readonly timeZone?: string
   /** A fixed interval between jobs. */
   readonly every?: Duration
+  /**
+   * How to handle occurrences that are over a minute late, because no worker was running: `'skip'` them,
+   * `'run-once'` for the newest, or `'run-all'`, oldest first. It needs `compatibility: '0.5'` or later. Default `'run-once'`.
+   */
+  readonly missed?: Lenient<MissedPolicy>
+  /** The maximum number of missed occurrences that `'run-all'` catches up on, from 1 to 500. Default 100. */
+  readonly maxMissed?: Lenient<number>
   /**
    * The schedule is data rather than code, such as one that a user or a script has set up. No process then needs to
    * declare it, and none restores its earlier times. A `fence` implies it, as do settings before `'0.6'`. Default false.
@@ -58,7 +68,7 @@ export interface RepeatedJob {
 }
 
 /** Stored in `repeats/ID`, before the payload. */
-interface RepeatHeader {
+interface RepeatHeader extends MissedRule {
   readonly cron?: string | undefined
   readonly timeZone?: string | undefined
   readonly everyMs?: number | undefined
@@ -96,7 +106,7 @@ export async function setRepeat(
   options?: CallOptions,
   code?: { readonly declarer: () => Declarer; readonly nowMs: () => number },
 ): Promise<void> {
-  const times = repeatTimes(option)
+  const times = { ...repeatTimes(option), ...missedRule(option) }
   const { key: jobKey, priority, attemptsMax, backoff } = job
   const declared = code && textHash(exactJson({ ...times, jobKey, priority, attemptsMax, backoff, body }))
   const put = (known: KeyValue | undefined, nowMs: number) => {
@@ -286,12 +296,12 @@ export class Repeats {
       this.#alarm = forUpkeep(world, leftMs).timers.after(Math.min(leftMs, lookMs), () => this.#look())
   }
 
-  /** Of times that were missed, the newest counts. */
+  /** Adds one occurrence. If more are due, the watch brings the repeat back for the next. */
   async #add(repeat: KnownRepeat, nowMs: number): Promise<void> {
     const { store, keys, queue } = this.#link
     const { key, value, modRevision } = repeat.kv
     const [header, data] = [headerOf<RepeatHeader>(value), bodyOf(value)]
-    const [atMs = repeat.nextMs] = repeat.times.between(header.lastMs, nowMs, 1)
+    const { atMs, isSkipped } = dueOccurrence(repeat.times, header, header.lastMs, nowMs)
     const id = lastSegment(key) + encodeURIComponent(`@${atMs}`)
     const { job, then } = additionOf(
       keys,
@@ -302,11 +312,12 @@ export class Repeats {
     )
     const compare = [writtenAt(key, modRevision)]
     const advance = { op: 'put', key, value: encodeRecord({ ...header, lastMs: atMs }, data) } as const
-    const { refused } = await this.#link.run({
-      commands: [{ queue, type: 'add', jobs: [job] }],
-      txn: { compare, then: [...then, advance] },
-    })
-    if (refused === 'job') await store.txn({ compare, then: [advance] })
+    const add = () =>
+      this.#link.run({
+        commands: [{ queue, type: 'add', jobs: [job] }],
+        txn: { compare, then: [...then, advance] },
+      })
+    if (isSkipped || (await add()).refused === 'job') await store.txn({ compare, then: [advance] })
     repeat.nextMs = Infinity
   }
 }

@@ -1,4 +1,5 @@
 import type { CronTimes } from '../../blocks/cron/cron-times.ts'
+import { dueOccurrence, type MissedRule, missedRule } from '../../blocks/queues/missed-repeats.ts'
 import { checkRepeatId, type RepeatedJob, repeatTimes, timesOf } from '../../blocks/queues/repeats.ts'
 import type { RepeatedStart, Schedules } from '../../blocks/workflows/storage/run-jobs.ts'
 import { listing } from '../../core/contracts/listing.ts'
@@ -14,6 +15,7 @@ interface Repeat {
   readonly queue: string
   readonly data: RepeatedStart
   readonly times: CronTimes
+  readonly rule: MissedRule
   listed: RepeatedJob
 }
 
@@ -33,7 +35,7 @@ export class SkippedRepeats {
         const given = repeatTimes(options)
         const times = timesOf(given)
         const listed = { id, ...given, nextAtMs: times.next(this.#nowMs()) }
-        this.#repeats.set(`${queue}\n${id}`, { queue, data, times, listed })
+        this.#repeats.set(`${queue}\n${id}`, { queue, data, times, rule: missedRule(options), listed })
       },
       stopRepeating: async (id) => this.#repeats.delete(`${queue}\n${id}`),
       repeats: () =>
@@ -51,15 +53,17 @@ export class SkippedRepeats {
     return Math.min(...served.map(({ listed }) => listed.nextAtMs))
   }
 
-  /** Of times that were missed, the newest counts. */
   takeDue(hasWorker: (queue: string) => boolean): Occurrence[] {
     const nowMs = this.#nowMs()
-    return [...this.#repeats.values()].flatMap((repeat) => {
-      const { queue, data, times, listed } = repeat
-      if (listed.nextAtMs > nowMs || !hasWorker(queue)) return []
-      const [dueMs = listed.nextAtMs] = times.between(listed.nextAtMs, nowMs, 1)
-      repeat.listed = { ...listed, nextAtMs: times.next(dueMs) }
-      return { queue, id: `${listed.id}@${dueMs}`, dueMs, data }
-    })
+    const due: Occurrence[] = []
+    for (const repeat of this.#repeats.values()) {
+      const { queue, data, times, rule } = repeat
+      while (repeat.listed.nextAtMs <= nowMs && hasWorker(queue)) {
+        const { atMs, isSkipped } = dueOccurrence(times, rule, repeat.listed.nextAtMs - 1, nowMs)
+        repeat.listed = { ...repeat.listed, nextAtMs: times.next(atMs) }
+        if (!isSkipped) due.push({ queue, id: `${repeat.listed.id}@${atMs}`, dueMs: atMs, data })
+      }
+    }
+    return due
   }
 }

@@ -49,6 +49,7 @@ import { resume } from '../repair/resume.ts'
 import { awaitResult, type ResultOptions } from '../../../core/block/result-wait.ts'
 import { endOutput } from '../engine/run-output.ts'
 import { Endings, type OpenNotices } from '../../queues/endings.ts'
+import type { MissedPolicy } from '../../cron/cron-types.ts'
 import type { RepeatedJob, RepeatOption } from '../../queues/repeats.ts'
 import { type Listing, listing } from '../../../core/contracts/listing.ts'
 import type { RunJobs, Schedules } from '../storage/run-jobs.ts'
@@ -91,6 +92,13 @@ export interface StartOptions {
 export interface RepeatedStartOptions
   extends RepeatOption,
     Omit<StartOptions, 'id' | 'delay' | 'at' | 'signal'> {
+  /**
+   * How to handle occurrences that are over a minute late, because no worker was running: `'skip'` them,
+   * `'run-once'` for the newest, or `'run-all'`, oldest first. Default `'run-once'`.
+   */
+  readonly missed?: MissedPolicy
+  /** The maximum number of missed occurrences that `'run-all'` catches up on, from 1 to 500. Default 100. */
+  readonly maxMissed?: number
   /** Cancels the call. */
   readonly signal?: AbortSignal
 }
@@ -248,12 +256,20 @@ export class Workflow<Input = unknown, Result = unknown> {
    * ```
    */
   async repeat(id: string, input: Input, options: RepeatedStartOptions): Promise<void> {
-    assertKnownOptions(options, ['cron', 'timeZone', 'every', 'standalone', ...runOptionNames])
+    assertKnownOptions(options, [
+      'cron',
+      'timeZone',
+      'every',
+      'missed',
+      'maxMissed',
+      'standalone',
+      ...runOptionNames,
+    ])
     const [{ world }, schedules] = [this.#parts, this.#schedules()]
-    const { cron, timeZone, every, standalone, signal } = options
+    const { cron, timeZone, every, missed, maxMissed, standalone, signal } = options
     const checked = this.#form.schema ? await checkedData(this.#form.schema, input, 'input') : input
     const each = { ...newRecord(world, this.#form, checked, options), ...ownershipIn(world, options) }
-    const schedule = { cron, timeZone, every, standalone, signal, priority: each.priority }
+    const schedule = { cron, timeZone, every, missed, maxMissed, standalone, signal, priority: each.priority }
     await schedules.repeat(id, { repeats: this.name, each }, schedule)
   }
 

@@ -1,0 +1,32 @@
+// What a repeat does about occurrences that no worker has added in time. The options mean the same as cron's.
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { cronDefaults, missedLimit, missedPolicy } from '../cron/cron-definition.ts'
+import type { CronTimes } from '../cron/cron-times.ts'
+import type { MissedPolicy } from '../cron/cron-types.ts'
+
+/** Stored with the repeat. Workers of 0.5 keep these fields, but add only the newest occurrence. */
+export interface MissedRule {
+  readonly missed?: MissedPolicy | undefined
+  readonly maxMissed?: number | undefined
+}
+
+/** Throws `invalid-argument`. */
+export function missedRule({ missed, maxMissed }: MissedRule): MissedRule {
+  return {
+    ...(missed !== undefined && { missed: missedPolicy(missed) }),
+    ...(maxMissed !== undefined && { maxMissed: missedLimit('maxMissed', maxMissed) }),
+  }
+}
+
+/** The occurrence with which a due repeat goes on after `lastMs`. It passes over all earlier ones. */
+export function dueOccurrence(
+  times: CronTimes,
+  { missed = cronDefaults.missed, maxMissed = cronDefaults.missedMax }: MissedRule,
+  lastMs: number,
+  nowMs: number,
+): { readonly atMs: number; readonly isSkipped: boolean } {
+  const missedUntilMs = nowMs - durationArgument('startWithin', cronDefaults.startWithin) - 1
+  const [atMs = times.next(lastMs)] =
+    missed === 'run-all' ? times.between(lastMs, missedUntilMs, maxMissed) : times.between(lastMs, nowMs, 1)
+  return { atMs, isSkipped: missed === 'skip' && atMs <= missedUntilMs }
+}
