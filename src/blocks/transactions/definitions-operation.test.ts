@@ -63,3 +63,14 @@ test("the workers of a choreography's steps are its own, unlike those of a workf
       ['trip', 1],
     ])
   }))
+
+test('a completion hook is no definition, but a workflow with such a name is', () =>
+  simulate(async (app) => {
+    const service = new TransactionService(app)
+    service.open('checkout', async () => {}).onEnd('close', () => {})
+    await service.open('film/endings/happy', async () => {}).run(null)
+    expect(await workersByName(app)).toEqual([
+      ['checkout', 1],
+      ['film/endings/happy', 1],
+    ])
+  }))

@@ -1,5 +1,6 @@
 import { knownVersion } from '../../../core/base/version.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
+import { isOfWorkflow } from '../../queues/queue-keys.ts'
 import type { RunParts } from '../engine/run-parts.ts'
 import { queueOf } from '../engine/run-record.ts'
 import { turnQueueOf } from '../storage/run-jobs.ts'
@@ -37,6 +38,8 @@ export async function listDefinitions(parts: RunParts, call: CallOptions): Promi
   const queuesByName = new Map(stored.map(({ name }) => [name, [] as string[]]))
   for (const queue of queues.filter((each) => !each.endsWith(turnQueueOf('')))) {
     const name = nameOfQueue(queue, stored)
+    // The queue of a completion hook.
+    if (!isOfWorkflow(queue) && !stored.some((each) => queueOf(each.name) === queue)) continue
     queuesByName.set(name, [...(queuesByName.get(name) ?? []), queue])
   }
   const definitions = [...queuesByName].map(async ([name, own]) => {
