@@ -2,7 +2,7 @@ import { isStepCount, type ModelMessage, streamText, tool, type UIMessageChunk }
 import { open } from 'althing'
 import { durable, stepOf } from 'althing/ai'
 import { z } from 'zod'
-import { model, sendMail } from './ai-sdk/stand-ins.ts'
+import { book, model, modelCalling, payBack, provider, sendMail } from './ai-sdk/stand-ins.ts'
 
 const althing = await open('memory:', { compatibility: '0.6' })
 
@@ -40,6 +40,24 @@ for await (const event of output(id).follow())
   if (event.type === 'chunk' && event.data.type === 'tool-approval-request')
     console.log(await althing.workflows.resolveToken(event.data.approvalId, true)) // accepted
 console.log(await chats.result(id))
+
+const refunds = althing.workflows.open('refund', async (workflow, { order }: { order: string }) => {
+  const receipt = await workflow.step('pay', ({ key }) => payBack(order, { idempotencyKey: key }))
+  await workflow.step('book', () => book(order, receipt))
+  return receipt
+})
+const refund = tool({
+  inputSchema: z.object({ order: z.string() }),
+  execute: (input, options) => refunds.run(input, { id: stepOf(options).key, signal: options.abortSignal }),
+})
+const support = althing.workflows.open('support', async (workflow, prompt: string) => {
+  const settings = durable(workflow, { model: modelCalling('refund', { order: '7' }), tools: { refund } })
+  return await streamText({ ...settings, prompt, stopWhen: isStepCount(20) }).text
+})
+const turn = await support.start('Refund order 7')
+await provider.lostReply
+await support.terminate(turn.id, { reason: 'the user stopped it' })
+console.log(await provider.booking) // order 7: receipt 1
 
 const memories = althing.actors.open('memories', {
   state: {},

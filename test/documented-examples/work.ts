@@ -7,6 +7,7 @@ export const work = {
     ['I have sent it.'],
     ['accepted'],
     ['I have sent it.'],
+    ['order 7: receipt 1'],
     [['Say hello to Ada', 'I have sent it.', 'And again', 'I have sent it.']],
   ],
   'actor-versions': [[[]]],

@@ -32,3 +32,20 @@ export interface StepLife {
 export interface WithStepLife {
   readonly [stepLife]?: () => StepLife
 }
+
+/** Where a step's options keep its {@link StepEffect}. */
+export const stepEffect: unique symbol = Symbol.for('althing.stepEffect')
+
+/**
+ * What an integration knows about its step. `none`: it changes nothing that needs a check, so it is never unresolved.
+ * `external`: a run that is stopped or fails while the step's outcome is unknown warns, even without a compensation.
+ */
+export type StepEffect = 'none' | 'external'
+
+export interface WithStepEffect {
+  readonly [stepEffect]?: StepEffect | undefined
+}
+
+export function withEffect<Options extends object>(effect: StepEffect, options: Options): Options {
+  return { ...options, [stepEffect]: effect }
+}

@@ -1,6 +1,7 @@
 import { gateway, type LanguageModel, simulateStreamingMiddleware, type ToolSet, wrapLanguageModel } from 'ai'
 import type { RunningStep } from '../../blocks/workflows/api/workflow-context.ts'
 import { LinkedSignal } from '../../core/base/any-signal.ts'
+import { withEffect } from '../../core/block/step-origin.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
@@ -34,7 +35,7 @@ export function durableModel(turn: Turn, given: LanguageModel, tools: ToolSet = 
       return storedReply(model, result.usage, packedResult(result))
     }
     const run = (step: RunningStep) => attempt(caller, step, request, generate)
-    const { reply } = await workflow.step('model', run, limits)
+    const { reply } = await workflow.step('model', run, optionsFor(request, limits))
     return unpackedResult(reply as Generated)
   }
 
@@ -46,7 +47,8 @@ export function durableModel(turn: Turn, given: LanguageModel, tools: ToolSet = 
     // The SDK reports a failed call to `onError`, and goes on as if the turn had succeeded. A broken stream fails the turn.
     const stream = new ReadableStream<Part>({
       async start(controller) {
-        const { reply } = await workflow.step('model', run, { ...limits, timeout: limits.timeout ?? '1d' })
+        const options = optionsFor(request, { ...limits, timeout: limits.timeout ?? '1d' })
+        const { reply } = await workflow.step('model', run, options)
         for (const part of reply as Part[]) controller.enqueue(unpacked(part))
         controller.close()
       },
@@ -55,6 +57,11 @@ export function durableModel(turn: Turn, given: LanguageModel, tools: ToolSet = 
   }
 
   return { ...model, doGenerate, doStream }
+}
+
+/** A model changes nothing, unless its provider runs tools. */
+function optionsFor<Options extends object>({ tools = [] }: Request, options: Options): Options {
+  return tools.some(({ type }) => type === 'provider') ? options : withEffect('none', options)
 }
 
 function resolved(model: LanguageModel): Exclude<LanguageModel, string> {

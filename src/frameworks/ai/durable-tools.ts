@@ -1,6 +1,7 @@
 import type { ToolExecutionOptions, ToolSet, UIMessageChunk } from 'ai'
 import type { RunningStep } from '../../blocks/workflows/api/workflow-context.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
+import { withEffect } from '../../core/block/step-origin.ts'
 import { invalidArgument, isAlthingError } from '../../core/contracts/errors.ts'
 import { responseError, wishFor } from '../../core/retries/judge-failure.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
@@ -70,7 +71,8 @@ function asStep({ workflow, toolSteps = {} }: Turn, call: ToolCall, execute: Exe
     })
   const own = Object.hasOwn(toolSteps, call.toolName) ? toolSteps[call.toolName] : undefined
   // Whoever sets `attempts` wants them all.
-  return workflow.step(nameOf(call), run, own?.attempts === undefined ? { ...toolRetries, ...own } : own)
+  const limits = own?.attempts === undefined ? { ...toolRetries, ...own } : own
+  return workflow.step(nameOf(call), run, withEffect('external', limits))
 }
 
 /** A tool may yield preliminary results. Each counts as a heartbeat, and the last is its result. */

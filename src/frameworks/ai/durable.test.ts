@@ -333,3 +333,27 @@ test("testWorkflow lets the SDK read the clock between steps, but not the applic
   for (const caller of ['streamText', 'generateText', 'ToolLoopAgent'] as const) await turn(caller)
   await expect(turn('streamText', () => void Date.now())).rejects.toThrow('turn calls Date.now()')
 })
+
+test('a result that is too large for the stream still ends its tool there', () =>
+  scene(async ({ althing: { workflows }, live }) => {
+    const large = 'x'.repeat(3_000_000)
+    const model = modelOf((request) =>
+      roundOf(request) === 0
+        ? [call('1', 'large'), call('2', 'small'), finish('tool-calls')]
+        : [
+            ...text(
+              heardIn(request)
+                .map((heard) => String(heard).length)
+                .join(),
+            ),
+            finish(),
+          ],
+    )
+    const tools = { large: toolOf(() => large), small: toolOf(() => 'owls') }
+    const turns = workflows.open('turn', turnOf({ model, tools }, { live }), { output: () => live })
+    expect(await turns.run(undefined)).toBe('3000000,4')
+    expect((await messageOf(live)).parts.filter((part) => 'toolCallId' in part)).toMatchObject([
+      { state: 'output-available', output: { omitted: expect.stringContaining('the limit is 2097152') } },
+      { state: 'output-available', output: 'owls' },
+    ])
+  }))

@@ -1,6 +1,7 @@
 // The SDK ends its loop when a call needs a person's approval, and awaits the policies of parallel calls one by one.
 // So the SDK is told to go ahead, and each call waits for its token just before it runs.
 import type { ToolApprovalConfiguration, ToolApprovalStatus, ToolSet, UIMessageChunk } from 'ai'
+import { withEffect } from '../../core/block/step-origin.ts'
 import { ifError, invalidArgument } from '../../core/contracts/errors.ts'
 import type { ApprovalAnswer } from './durable-options.ts'
 import { nameOf, show, type ToolCall, type Turn } from './turn.ts'
@@ -84,7 +85,7 @@ export class ToolApprovals {
   async #evaluate<Result>(call: Call, rule: Rule<Result>, given: unknown[]): Promise<Result> {
     if (typeof rule !== 'function') return rule
     const evaluate = async (): Promise<Result> => await Reflect.apply(rule, undefined, given)
-    return await this.#turn.workflow.step(`check ${nameOf(call)}`, evaluate)
+    return await this.#turn.workflow.step(`check ${nameOf(call)}`, evaluate, withEffect('none', {}))
   }
 
   #ask(call: Call, reason?: string): void {

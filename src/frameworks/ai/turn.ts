@@ -1,7 +1,8 @@
 import type { UIMessageChunk } from 'ai'
-import type { WorkflowContext } from '../../blocks/workflows/api/workflow-context.ts'
+import type { RunningStep, WorkflowContext } from '../../blocks/workflows/api/workflow-context.ts'
 import { digestOf } from '../../core/block/digest.ts'
-import { ifError } from '../../core/contracts/errors.ts'
+import { withEffect } from '../../core/block/step-origin.ts'
+import { ifError, isAlthingError } from '../../core/contracts/errors.ts'
 import { finalIfRefused } from '../../core/retries/retry-errors.ts'
 import type { DurableOptions } from './durable-options.ts'
 
@@ -25,10 +26,22 @@ export function nameOf({ toolName, toolCallId }: Omit<ToolCall, 'input'>): strin
 /** A step of its own, so that trouble with the stream never repeats a tool, nor hides its result from the model. */
 export async function show({ workflow, live }: Turn, name: string, chunks: UIMessageChunk[]): Promise<void> {
   if (live === undefined) return
-  const shown = workflow.step(`show ${name}`, (step) =>
+  const run = (step: RunningStep) =>
     live
-      .produce(step, ({ write }) => chunks.forEach(write), { append: true })
-      .catch((error: unknown) => Promise.reject(finalIfRefused(error))),
-  )
-  await shown.catch(ifError('failed'))
+      .produce(step, ({ write }) => chunks.forEach((chunk) => writeFitting(write, chunk)), { append: true })
+      .catch((error: unknown) => Promise.reject(finalIfRefused(error)))
+  await workflow.step(`show ${name}`, run, withEffect('none', {})).catch(ifError('failed'))
+}
+
+/** Without a tool's last chunk, the page would show it as running for ever. */
+function writeFitting(write: (chunk: UIMessageChunk) => void, chunk: UIMessageChunk): void {
+  try {
+    write(chunk)
+  } catch (error) {
+    if (!isAlthingError(error, 'too-large')) throw error
+    if (chunk.type === 'tool-output-available') write({ ...chunk, output: { omitted: error.message } })
+    else if (chunk.type === 'tool-output-error')
+      write({ ...chunk, errorText: chunk.errorText.slice(0, 1_000) })
+    else throw error
+  }
 }

@@ -20,9 +20,8 @@ import type { RunParts } from './run-parts.ts'
 import { type CancelReason, type RunRecord, type UnresolvedEffect } from './run-record.ts'
 import { isFailure } from './run-rules.ts'
 import { successorOf } from './run-start.ts'
-import { alarmingOf, withUnreadSignal } from './unresolved.ts'
+import { alarmingOf, warnOfUnresolved, withUnreadSignal } from './unresolved.ts'
 import { countWorkflow } from './workflow-trace.ts'
-import { logFieldsOf } from './run-word.ts'
 
 /** `refused`: one of the commit's own conditions did not hold. */
 type Outcome = 'written' | 'refused' | 'cancelled'
@@ -202,14 +201,7 @@ export class Journal {
 
   #closeRun(effects: readonly UnresolvedEffect[]): void {
     this.#removeTimer()
-    if (effects.length === 0) return
-    const { world } = this.parts
-    const unresolved = effects.map(({ name, reason }) => `${name} (${reason})`).join(', ')
-    const why = effects.every(({ reason }) => reason === 'unread-signal')
-      ? 'it did not read the listed signals'
-      : 'the listed steps may have changed external systems without being compensated'
-    const message = `a workflow ended with effects that may need a manual check: ${why}`
-    world.logger.log('warn', message, { ...logFieldsOf(world, this.path), unresolved })
+    warnOfUnresolved(this.parts.world, this.path, effects)
   }
 
   /** Replaces the record by one without steps. */

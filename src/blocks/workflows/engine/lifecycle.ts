@@ -58,7 +58,7 @@ type StepNotes =
 type Policy = RetryPolicy & { readonly parkAfter: number; readonly retriesParked?: boolean | undefined }
 export type StepTraits = Pick<
   StepRecord,
-  'isBranch' | 'isInternal' | 'isSql' | 'lock' | 'token' | 'drawn' | 'within'
+  'isBranch' | 'isInternal' | 'effect' | 'isSql' | 'lock' | 'token' | 'drawn' | 'within'
 >
 
 const reasonTexts = {

@@ -1,3 +1,4 @@
+import { stepEffect, type WithStepEffect } from '../../../core/block/step-origin.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import type { Fence } from '../../../core/block/fencing.ts'
 import { checkedName } from '../../../core/block/names.ts'
@@ -71,7 +72,7 @@ export class RunContext implements WorkflowContext {
   step<Result>(
     name: string,
     run: (context: RunningStep) => Result | Promise<Result>,
-    options: WorkflowStepOptions<Result> & { readonly isBranch?: boolean } = {},
+    options: WorkflowStepOptions<Result> & WithStepEffect & { readonly isBranch?: boolean } = {},
   ): Promise<Result> {
     if (typeof run !== 'function') throw invalidArgument(`step ${name}`, run, 'a function')
     const { isBranch, stopTimeout, retryFor } = options
@@ -82,7 +83,7 @@ export class RunContext implements WorkflowContext {
     const undo = this.#undoOf(options, { stopMs, timeoutMs, backoff: limits.backoff })
     const retryForMs = retryFor === undefined ? undefined : durationArgument('retryFor', retryFor)
     const work = { ...limits, stopMs, isRepeatable: true, run: (context: RunningStep) => run(context) }
-    return this.#activity(name, { ...work, retryForMs }, undo, { isBranch })
+    return this.#activity(name, { ...work, retryForMs }, undo, { isBranch, effect: options[stepEffect] })
   }
 
   transaction<Result>(name: string, ...given: readonly unknown[]): Promise<Result> {

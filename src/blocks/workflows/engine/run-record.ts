@@ -1,5 +1,6 @@
 import { keySegment, nameOfSegment } from '../../../core/block/names.ts'
 import type { Outcome, Ownership } from '../../../core/block/owned-work.ts'
+import type { StepEffect } from '../../../core/block/step-origin.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { Compatibility } from '../../../core/contracts/world.ts'
 import type { StoredError } from '../../../core/retries/stored-error.ts'
@@ -143,6 +144,8 @@ export interface StepRecord extends Attempts {
   isAbandoned?: boolean
   /** True if Althing added this step, such as for the reply to an update. It runs no application code. */
   isInternal?: boolean
+  /** Set by `althing/ai`: `none` for a step that needs no manual check, and `external` for a tool. */
+  readonly effect?: StepEffect | undefined
   /** For the wait of a token: the name of the signal that answers it. */
   readonly token?: string | undefined
   /** The error with which the step failed for good. */

@@ -1,5 +1,7 @@
 // The effects that an ended workflow has neither used nor undone.
+import type { World } from '../../../core/contracts/world.ts'
 import { hasEnded, isCommit, type RunRecord, type StepRecord, type UnresolvedEffect } from './run-record.ts'
+import { logFieldsOf } from './run-word.ts'
 
 const carriedMax = 100
 
@@ -25,12 +27,26 @@ export function unresolvedOf(record: RunRecord): UnresolvedEffect[] {
   return listOf(record, hasEnded(record) ? record.steps : [], record.state)
 }
 
-/** The part that deserves a warning if the run ends in this state: the user has declared that these effects need undoing. */
+/** The part that deserves a warning if the run ends in this state: effects that the user has declared to need undoing, and tools left in doubt. */
 export function alarmingOf(record: RunRecord, state: RunRecord['state']): UnresolvedEffect[] {
   const isDetached = (step: StepRecord): boolean =>
     step.kind === 'child' && step.state === 'open' && state === 'completed'
-  const steps = record.steps.filter((step) => step.undo !== undefined && !isDetached(step))
+  const isInDoubt = (step: StepRecord): boolean =>
+    step.effect === 'external' && step.state !== 'done' && state !== 'completed'
+  const steps = record.steps.filter(
+    (step) => (step.undo !== undefined && !isDetached(step)) || isInDoubt(step),
+  )
   return listOf(record, steps, state).slice(-carriedMax)
+}
+
+export function warnOfUnresolved(world: World, path: string, effects: readonly UnresolvedEffect[]): void {
+  if (effects.length === 0) return
+  const unresolved = effects.map(({ name, reason }) => `${name} (${reason})`).join(', ')
+  const why = effects.every(({ reason }) => reason === 'unread-signal')
+    ? 'it did not read the listed signals'
+    : 'the listed steps may have changed external systems without being compensated'
+  const message = `a workflow ended with effects that may need a manual check: ${why}`
+  world.logger.log('warn', message, { ...logFieldsOf(world, path), unresolved })
 }
 
 function listOf(
@@ -42,8 +58,8 @@ function listOf(
   // The participants of a commit refuse late calls, and undo a commit through its prepare.
   if (isCommit(record) && state !== 'terminated') return list
   for (const step of steps) {
-    const isLock = step.lock !== undefined
-    const reason = isLock || step.isInternal === true ? undefined : reasonOf(step, state)
+    const isHarmless = step.lock !== undefined || step.isInternal === true || step.effect === 'none'
+    const reason = isHarmless ? undefined : reasonOf(step, state)
     if (reason !== undefined) list.push({ name: step.name, reason })
   }
   return list

@@ -17,6 +17,7 @@ import {
   type StepRecord,
 } from '../engine/run-record.ts'
 import { awaitsRepair } from '../engine/run-rules.ts'
+import { alarmingOf, warnOfUnresolved } from '../engine/unresolved.ts'
 import { countWorkflow } from '../engine/workflow-trace.ts'
 import type { RunChange, RunCommit, RunHead } from '../storage/run-store.ts'
 import { noteCancellation, wasCancelled } from './late-requests.ts'
@@ -143,6 +144,7 @@ export async function terminate(
     }
     if (!(await runs.commit(joined(own, tellsParent ? toParent(parts, record, end) : {}), options))) continue
     countWorkflow(path, { ...record, ...end })
+    warnOfUnresolved(world, path, alarmingOf(record, 'terminated'))
     if (record.timer !== undefined && record.timerMs !== undefined)
       await jobs.remove(record.queue, record.timer)
     await terminateChildren(parts, record, options)

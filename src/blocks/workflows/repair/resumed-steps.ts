@@ -104,10 +104,22 @@ function failuresToRepeat(
 }
 
 function resumedStep(step: StepRecord, fate: Fate, nowMs: number): StepRecord {
-  const { name, kind, index, isSql, isInternal, lock, token, child, result, state } = step
+  const { name, kind, index, isSql, isInternal, effect, lock, token, child, result, state } = step
   // An open step has an order if an earlier resume has kept its place.
   const order = state === 'failed' ? undefined : step.order
-  const fresh = { name, kind, index, order, isSql, isInternal, lock, token, atMs: nowMs, ...noAttempts() }
+  const fresh = {
+    name,
+    kind,
+    index,
+    order,
+    isSql,
+    isInternal,
+    effect,
+    lock,
+    token,
+    atMs: nowMs,
+    ...noAttempts(),
+  }
   if (fate === 'redo')
     return {
       ...fresh,
