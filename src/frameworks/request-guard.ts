@@ -2,6 +2,7 @@ import { keeps } from '../core/contracts/compatibility.ts'
 import { assertKnownOptions } from '../core/contracts/known-options.ts'
 import { createDeferred, type Deferred } from '../core/base/deferred.ts'
 import type { Duration } from '../core/base/duration.ts'
+import { TransientSet } from '../core/base/transient.ts'
 import { durationArgument } from '../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../core/contracts/errors.ts'
 import { settledWithin } from '../core/contracts/waiting.ts'
@@ -61,7 +62,7 @@ export class RequestGuard<Native> {
   /** In their order. Something new that the middleware does for requests is one more. */
   readonly #steps: readonly RequestStep<Native>[]
   readonly #admission: RequestAdmission | undefined
-  readonly #visits = new Set<Visit<Native>>()
+  readonly #visits = new TransientSet<Visit<Native>>()
   #isDraining = false
   #drained: Deferred<void> | undefined
 

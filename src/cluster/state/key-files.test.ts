@@ -209,6 +209,26 @@ describe('keys on disk', () => {
     expect([layered.get(keyOf(3))?.key, disk.reads]).toEqual([keyOf(3), 0])
   })
 
+  test('keys that are read once stay out of the cache, unless they are prefetched', async () => {
+    const { disk, files } = await filled(2_000)
+    const { stored } = files
+    const readOnce = (from: number): void => {
+      for (let i = from; i < from + 500; i++) stored.get(keyOf(i))
+    }
+    stored.get(keyOf(1))
+    readOnce(500)
+    stored.get(keyOf(1))
+    stored.get(keyOf(2))
+    await stored.prefetch([keyOf(2)])
+    readOnce(1_000)
+    disk.reads = 0
+    expect([stored.get(keyOf(1))?.key, stored.get(keyOf(2))?.key, disk.reads]).toEqual([
+      keyOf(1),
+      keyOf(2),
+      0,
+    ])
+  })
+
   test('the head of a range is found without a walk through the keys deleted before it', async () => {
     const { disk, layered } = await filled(20_000)
     for (let i = 0; i < 19_000; i++) layered.delete(keyOf(i))

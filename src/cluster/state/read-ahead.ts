@@ -1,4 +1,5 @@
 import type { ByteString } from '../../core/base/bytes.ts'
+import { TransientMap } from '../../core/base/transient.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { Timers } from '../../core/contracts/world.ts'
 import type { StoreCommand } from '../../core/model/types.ts'
@@ -20,7 +21,7 @@ export class ReadAhead {
   readonly #options: ReadAheadOptions
   readonly #proposed: StoreCommand[] = []
   /** Proposals whose keys are being read, a batch at a time. */
-  readonly #reading = new Map<Promise<void>, ReadonlySet<unknown>>()
+  readonly #reading = new TransientMap<Promise<void>, ReadonlySet<unknown>>()
 
   constructor(options: ReadAheadOptions) {
     this.#options = options
@@ -34,7 +35,7 @@ export class ReadAhead {
   /** As `GroupModel.prefetch`. */
   committed(entries: readonly CommittedCommand[], hints: unknown[]): Promise<unknown> | undefined {
     const reads: Promise<void>[] = []
-    for (const [read, commands] of this.#reading)
+    for (const [read, commands] of this.#reading.entries())
       if (hints.some((hint) => commands.has(hint))) reads.push(read)
     const decoded: StoreCommand[] = []
     try {

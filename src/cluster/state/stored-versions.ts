@@ -4,7 +4,7 @@ import type { ValuesAre } from '../../core/contracts/binary.ts'
 import { type AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
 import type { EngineView, FoundRecords } from '../../core/contracts/world.ts'
-import { hashOf } from '../../core/model/changed-keys.ts'
+import { ChangedKeys, hashOf } from '../../core/model/changed-keys.ts'
 import type { FixedVersions } from '../../core/model/layered-versions.ts'
 import { versionBytes } from '../../core/model/store-size.ts'
 import type { KeyDirectory, SectionCache, SectionHandle } from './key-directory.ts'
@@ -34,6 +34,10 @@ interface MissingRecord {
 /** A section, a page and a version. */
 const lookupDepth = 3
 const absentSlots = 1_024
+/** So little is replaced before it leaves the young generation. */
+const firstReadBytes = 256 * 1024
+/** A read counts as a key's second if its first was among up to so many. */
+const maxFirstReads = 32_768
 
 /** The versions in the engines, as one flush has left them. With its section in memory, a key nearly always takes one read, and an absent key none. */
 export class StoredVersions implements FixedVersions {
@@ -41,6 +45,10 @@ export class StoredVersions implements FixedVersions {
   readonly size: number
   /** By the hash of the key. Newer versions of V8 intern each text that a map is asked for, which costs more than the lookup. */
   readonly #versions: RecentCache<number, KeyValue>
+  /** Most keys are read only once. In the main cache, each would live just long enough to burden a full garbage collection. */
+  readonly #firstReads: RecentCache<number, KeyValue>
+  #readBefore = new ChangedKeys()
+  #firstReadCount = 0
   readonly #pages: RecentCache<Address, KeyList>
   /** A key is looked up several times in a row: by a prefetch, a comparison and a put. */
   readonly #absent = Array.from<ByteString | undefined>({ length: absentSlots })
@@ -49,16 +57,20 @@ export class StoredVersions implements FixedVersions {
     this.options = options
     this.size = options.directory.keyCount
     this.#versions = new RecentCache<number, KeyValue>(options.cacheBytes / 2, versionBytes)
+    this.#firstReads = new RecentCache<number, KeyValue>(
+      Math.min(firstReadBytes, options.cacheBytes / 2),
+      versionBytes,
+    )
     this.#pages = new RecentCache(options.cacheBytes / 2, ({ record }) => record.length + 256)
   }
 
   get(key: ByteString, isOnce = false, hash = hashOf(key)): KeyValue | undefined {
     if (this.#absent[hash & (absentSlots - 1)] === key) return undefined
-    const cached = this.#versions.get(hash)
-    if (cached?.key === key) return cached
+    const cached = this.#cached(key, hash)
+    if (cached !== undefined) return cached
     const kv = this.#reading(() => this.#version(key, hash))
     if (kv === undefined) this.#noteAbsent(key, hash)
-    else if (!isOnce) this.#versions.add(hash, kv)
+    else if (!isOnce) this.#keep(kv, hash)
     return kv
   }
 
@@ -103,6 +115,18 @@ export class StoredVersions implements FixedVersions {
     return row === severalRows ? Math.min(this.#rankIn(section, key), section.keyCount - 1) : row
   }
 
+  #cached(key: ByteString, hash: number): KeyValue | undefined {
+    const kv = this.#versions.get(hash) ?? this.#firstReads.get(hash)
+    return kv?.key === key ? kv : undefined
+  }
+
+  #keep(kv: KeyValue, hash: number): void {
+    if (this.#readBefore.mayHave(hash)) return this.#versions.add(hash, kv)
+    if (++this.#firstReadCount % maxFirstReads === 0) this.#readBefore = new ChangedKeys()
+    this.#readBefore.add(hash)
+    this.#firstReads.add(hash, kv)
+  }
+
   #version(key: ByteString, hash: number): KeyValue | undefined {
     const { directory } = this.options
     const at = directory.sectionOf(key)
@@ -145,7 +169,10 @@ export class StoredVersions implements FixedVersions {
   #missing(key: ByteString, valuesAre: ValuesAre | undefined): MissingRecord | undefined {
     const { directory, sections } = this.options
     const hash = hashOf(key)
-    const at = this.#versions.get(hash)?.key === key ? -1 : directory.sectionOf(key)
+    const cached = this.#cached(key, hash)
+    // A first read might be gone before the key is used.
+    if (cached !== undefined && this.#versions.get(hash) !== cached) this.#versions.add(hash, cached)
+    const at = cached === undefined ? directory.sectionOf(key) : -1
     if (at < 0) return undefined
     const handle = directory.sections[at] as SectionHandle
     const section = handle.cached

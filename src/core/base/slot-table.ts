@@ -3,8 +3,7 @@ const capacityMin = 64
 /**
  * Values under numbers that the table gives out: each larger than the one before, none given twice. For what is added and taken away all the time.
  *
- * A `Map` does that badly in V8: when it has seen enough deletions it moves to a new table, to which the old one points. Once one such table has become old,
- * each later one, and all it holds at that moment, is kept from the young collector, and every collection copies them for nothing.
+ * A `Map` does that badly in V8: see `transient.ts`, which is for keys of other kinds.
  */
 export class SlotTable<T> {
   /** Slot `id & mask`; an id whose slot is taken is never given out. */

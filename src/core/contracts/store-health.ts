@@ -1,6 +1,7 @@
 // One client's view of its store, which every block asks (docs/decisions/0191-one-view-of-the-stores-health.md).
 // The engine reports each call and each answer. When answers stay away, one probe looks for the server.
 import { detached } from '../base/async-context.ts'
+import { TransientSet } from '../base/transient.ts'
 import { muteOutage } from './background-failure.ts'
 import { AlthingError, isAlthingError } from './errors.ts'
 import type { CallOptions, Store } from './store.ts'
@@ -75,7 +76,7 @@ export class StoreHealth implements HealthView {
   readonly #timeoutMs: number
   readonly #any: Silence
   readonly #writes: Silence
-  readonly #listeners = new Set<(state: StoreState) => void>()
+  readonly #listeners = new TransientSet<(state: StoreState) => void>()
   readonly #loggers: readonly World['logger'][]
   #outageSinceMs: number | undefined
   #isClosed = false
@@ -190,7 +191,7 @@ export class StoreHealth implements HealthView {
     this.state = state
     detached(() => {
       this.#log()
-      for (const listener of [...this.#listeners]) if (this.#listeners.has(listener)) listener(state)
+      for (const listener of this.#listeners) listener(state)
     })
   }
 

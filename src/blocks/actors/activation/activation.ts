@@ -1,3 +1,4 @@
+import type { TransientSet } from '../../../core/base/transient.ts'
 import type { AnyState } from '../actor-kind.ts'
 import type { Request } from '../actor-parts.ts'
 import type { Partition } from '../placement/partition.ts'
@@ -19,7 +20,7 @@ export class ActivationExtras {
   /** Small records that the actor has written, by key: the bounds of lists, and its timers. */
   records: Map<string, unknown> | undefined
   /** Read-only methods that are running. */
-  readers: Set<Attempt> | undefined
+  readers: TransientSet<Attempt> | undefined
   /** Requests to cancel, which wait for the end of the running method. */
   cancels: Request[] | undefined
   fence: LateFence | undefined

@@ -1,3 +1,4 @@
+import { TransientSet } from '../../../core/base/transient.ts'
 import type { AlthingError } from '../../../core/contracts/errors.ts'
 import { noteFailure } from '../../../core/contracts/tracing.ts'
 import { type Request, shownMethod } from '../actor-parts.ts'
@@ -42,7 +43,7 @@ export const quickMs = 500
 
 /** Runs methods, and gives each run its one outcome. */
 export class Attempts {
-  readonly running = new Set<Attempt>()
+  readonly running = new TransientSet<Attempt>()
   /** For each asynchronous method that has ended, whether it was always quick. */
   readonly isQuick = new Map<string, boolean>()
   readonly pacer: Pacer
@@ -152,7 +153,7 @@ export class Attempts {
   add(actor: Activation, request?: Request, turn?: Turn, isReader = false): Attempt {
     const attempt = { actor, request, turn, isReader, sinceMs: this.#silo.nowMs, ended: undefined }
     this.running.add(attempt)
-    if (isReader) (actor.extend().readers ??= new Set()).add(attempt)
+    if (isReader) (actor.extend().readers ??= new TransientSet()).add(attempt)
     else actor.attempt = attempt
     return attempt
   }

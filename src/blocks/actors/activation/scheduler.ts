@@ -1,3 +1,4 @@
+import { TransientMap } from '../../../core/base/transient.ts'
 import { AdmissionQueue, type Ticket, type Waiter } from '../../../core/admission/admission-queue.ts'
 import type { AlthingError } from '../../../core/contracts/errors.ts'
 import type { Clock } from '../../../core/contracts/world.ts'
@@ -65,7 +66,7 @@ export class Scheduler {
   isPaused = false
   readonly #clock: Clock
   readonly #work: Work
-  #flows = new Map<Activation, Map<unknown, Flow>>()
+  readonly #flows = new TransientMap<Activation, Map<unknown, Flow>>()
   readonly #events: SlotEvents = {
     start: (slot) => {
       this.#entered()
@@ -173,7 +174,5 @@ export class Scheduler {
     const flows = this.#flows.get(actor)
     flows?.delete(request.caller)
     if (flows?.size === 0) this.#flows.delete(actor)
-    // An old map would keep started calls from the young collector: see `SlotTable`.
-    if (this.#flows.size === 0) this.#flows = new Map()
   }
 }

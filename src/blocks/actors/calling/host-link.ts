@@ -3,6 +3,7 @@ import { dialectOf } from '../../../core/contracts/values.ts'
 import { detached } from '../../../core/base/async-context.ts'
 import { bytesFromText } from '../../../core/base/bytes.ts'
 import { errorText } from '../../../core/base/error-text.ts'
+import { TransientMap } from '../../../core/base/transient.ts'
 import { untilTickMs } from '../../../core/contracts/beat.ts'
 import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
@@ -36,8 +37,7 @@ export class HostLink {
   readonly #world: World
   readonly #caller: Uint8Array
   readonly #host: LiveHost
-  #sent = new Map<number, Call>()
-  #answeredCount = 0
+  readonly #sent = new TransientMap<number, Call>()
   /** Nothing is sent before the welcome, at which the host has ended this caller's older connections. So no attempt overtakes a later one. */
   #unsent: { readonly call: Call; readonly json: string }[] = []
   #dial: AbortController | undefined
@@ -93,7 +93,7 @@ export class HostLink {
     connection?.close()
     this.trouble = trouble
     if (trouble !== undefined) this.#dialAtMs = this.#world.clock.monotonicMs() + redialMs
-    for (const call of this.#sent.values()) call.again(true)
+    for (const [, call] of this.#sent.entries()) call.again(true)
     this.#sent.clear()
     for (const { call } of this.#unsent.splice(0)) call.again(false)
   }
@@ -148,11 +148,6 @@ export class HostLink {
       else if (answer === answers.refused) call.refuse(refusalOfWire(value))
       else call.again(answer !== answers.again)
     }
-    this.#answeredCount += replies.length
-    if (this.#answeredCount < 100 + 8 * this.#sent.size) return
-    // An old map would keep answered calls from the young collector: see `SlotTable`.
-    this.#sent = new Map(this.#sent)
-    this.#answeredCount = 0
   }
 
   #checkLater(): void {

@@ -1,4 +1,5 @@
 import { detached } from '../../../core/base/async-context.ts'
+import { TransientMap } from '../../../core/base/transient.ts'
 import { untilBeatMs } from '../../../core/contracts/beat.ts'
 import type { World } from '../../../core/contracts/world.ts'
 
@@ -11,7 +12,7 @@ interface Batch<Read> {
 export class PeekBatches<Read> {
   readonly #world: Pick<World, 'clock' | 'timers'>
   readonly #maxReads: number
-  readonly #open = new Map<string, Batch<Read>>()
+  readonly #open = new TransientMap<string, Batch<Read>>()
   #sentMs = -Infinity
 
   constructor(world: Pick<World, 'clock' | 'timers'>, maxReads: number) {

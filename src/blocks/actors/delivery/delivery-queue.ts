@@ -1,3 +1,4 @@
+import { TransientMap, TransientSet } from '../../../core/base/transient.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import type { Timer } from '../../../core/contracts/world.ts'
 import type { Failure } from '../dead-letters.ts'
@@ -32,7 +33,7 @@ interface Hold {
 }
 
 interface Account {
-  readonly inFlight: Set<Letter>
+  readonly inFlight: TransientSet<Letter>
   readonly holds: Map<string, Hold>
   /** Some of its letters were left in the store, because too many were in flight. */
   hasBacklog: boolean
@@ -57,11 +58,11 @@ const maxArrivedBytes = 64 * 1024
 export class DeliveryQueue {
   readonly partition: Partition
   /** Keys that a read may still find, and that must not be delivered again. */
-  readonly taken = new Set<string>()
+  readonly taken = new TransientSet<string>()
   /** Those of them that no read will find that starts from now on. */
   readonly done: string[] = []
   /** In flight for less than a second. Slow letters must not use up the room of other actors. */
-  readonly recent = new Set<Letter>()
+  readonly recent = new TransientSet<Letter>()
   readonly attempts = new Map<string, Failures>()
   pass: Pass | undefined
   /** Another pass must follow this one. */
@@ -71,7 +72,7 @@ export class DeliveryQueue {
   isReading = false
   watch: { readonly home: HomeLink; stop(): void } | undefined
   alarm: { readonly atMs: number; readonly timer: Timer } | undefined
-  readonly #accounts = new Map<string, Account>()
+  readonly #accounts = new TransientMap<string, Account>()
   /** New letters that a commit or the watch has reported with their contents. */
   #arrived: KeyValue[] = []
   #arrivedBytes = 0
@@ -161,7 +162,7 @@ export class DeliveryQueue {
   releaseHolds(nowMs: number): number {
     let nextMs = Infinity
     if (this.#accounts.size === 0) this.attempts.clear()
-    for (const [actor, { holds, inFlight }] of this.#accounts) {
+    for (const [actor, { holds, inFlight }] of this.#accounts.entries()) {
       for (const [flow, { key, untilMs }] of holds) {
         // A later letter that is still in a mailbox would overtake the retry.
         const isBehind = (each: Letter): boolean =>
@@ -176,7 +177,11 @@ export class DeliveryQueue {
   }
 
   #accountOf({ actor }: Letter): Account {
-    const account = this.#accounts.get(actor) ?? { inFlight: new Set(), holds: new Map(), hasBacklog: false }
+    const account = this.#accounts.get(actor) ?? {
+      inFlight: new TransientSet(),
+      holds: new Map(),
+      hasBacklog: false,
+    }
     this.#accounts.set(actor, account)
     return account
   }

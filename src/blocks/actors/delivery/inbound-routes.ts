@@ -93,7 +93,7 @@ function requestOf(
     attributes: { 'althing.actor.id': id, 'althing.actor.method': shownMethod(method) },
   } as const
   let hasStarted = false
-  return {
+  const request: Omit<Request, 'deadlineMs'> = {
     id,
     method,
     input,
@@ -102,9 +102,6 @@ function requestOf(
     mailKey,
     hops,
     afterFailure,
-    get deadlineMs() {
-      return delivery.isWithdrawn() ? 0 : Infinity
-    },
     serial: () => mailKey,
     around(work, context) {
       hasStarted = true
@@ -120,5 +117,19 @@ function requestOf(
       delivery.later()
     },
     again: delivery.later,
+  }
+  return Object.assign(new Deadline(delivery), request)
+}
+
+/** A class, because V8 puts the getter of an object literal into the old generation, where it keeps the whole letter alive. */
+class Deadline {
+  readonly #delivery: Delivery
+
+  constructor(delivery: Delivery) {
+    this.#delivery = delivery
+  }
+
+  get deadlineMs(): number {
+    return this.#delivery.isWithdrawn() ? 0 : Infinity
   }
 }

@@ -1,5 +1,6 @@
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
+import { TransientMap } from '../../../core/base/transient.ts'
 import { deleteKey, isAbsent, putJson } from '../../../core/block/key-operations.ts'
 import { keySegment } from '../../../core/block/names.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
@@ -27,7 +28,7 @@ import { deliverStart } from './starts.ts'
 export class Outbox {
   readonly #silo: Silo
   /** The last delivery of each flow. */
-  #tails = new Map<string, Promise<void>>()
+  readonly #tails = new TransientMap<string, Promise<void>>()
   readonly #layouts = new Map<string, Layout>()
   /** Topics that cannot publish in a transaction with the store. */
   readonly #plainTopics = new Set<object>()
@@ -48,8 +49,6 @@ export class Outbox {
       const tail: Promise<void> = Promise.resolve(this.#tails.get(flow)).then(async () => {
         await this.#silo.homes.beforeMoves(this.#attempt(kv, record as EffectRecord, delivery, isLast))
         if (isLast()) this.#tails.delete(flow)
-        // An old map would keep finished deliveries from the young collector: see `SlotTable`.
-        if (this.#tails.size === 0) this.#tails = new Map()
       })
       this.#tails.set(flow, tail)
     }

@@ -274,6 +274,8 @@ export class Writer {
     this.#takeOff(write)
     if (write.next !== undefined) this.#enqueue(write.next)
     else this.#settle(write.actor)
+    // Otherwise one write in the old generation keeps all later ones of a busy actor from the young collector.
+    write.next = undefined
     for (const answer of write.answers) give(answer)
   }
 

@@ -1,6 +1,7 @@
 import { forUpkeep } from '../../../core/contracts/beat.ts'
 import { InOrder } from '../../../core/base/in-order.ts'
 import { createDeferred } from '../../../core/base/deferred.ts'
+import { TransientSet } from '../../../core/base/transient.ts'
 import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { Log, Partition, TopicSettings } from '../../../core/contracts/log.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
@@ -55,7 +56,7 @@ export class LocalTopics {
 
   openLog(): Log {
     const { world, durability } = this.#options
-    const calls = new Set<() => void>()
+    const calls = new TransientSet<() => void>()
     const call = <T>(options: PartitionCall, start: (settle: Settle<T>) => void): Promise<T> => {
       const outcome = options.kind === 'read' ? undefined : 'unknown'
       const timeoutMs = (options.timeoutMs ?? defaultTimeoutMs) + (options.waitMs ?? 0)
