@@ -29,6 +29,8 @@ const statics = new Set(
 /** Unit tests share their workers. These cannot: they mock a module, change or count on a global, or measure the heap. */
 const isolated = new Set([
   'src/cli/typed-input.test.ts',
+  'src/blocks/actors/actor-garbage.test.ts',
+  'src/core/base/transient.test.ts',
   'src/blocks/telemetry/server/kept-memory.test.ts',
   'src/blocks/telemetry/server/traces/traced-blocks.test.ts',
   'src/blocks/telemetry/peer-reports.test.ts',
