@@ -1,7 +1,7 @@
 // Chooses, from measured times, the unit tests that `npm test` runs and the files that start first.
 
 /** The processor time for the unit tests of `npm test`. With it, a fresh clone takes under five minutes on two cores. */
-export const quickBudgetMs = 110_000
+export const quickBudgetMs = 150_000
 
 /** Vitest spends this on each file outside the worker. */
 const overheadMs = 100
