@@ -8,7 +8,7 @@ import { open } from '../../index.ts'
 const rounds = 100
 const width = 8
 
-test.each(['write', 'read', 'tell'] as const)('the input of a finished %s dies young', async (way) => {
+async function expectInputsToDieYoung(way: 'write' | 'read' | 'tell'): Promise<void> {
   await using althing = await open('memory:', { compatibility: '0.6', logger: { log() {} } })
   let left = 0
   let round = createDeferred<void>()
@@ -36,4 +36,9 @@ test.each(['write', 'read', 'tell'] as const)('the input of a finished %s dies y
   await run(5)
   const kept = (await promotedBytes(() => run(rounds))) / payloadBytes
   expect(kept).toBeLessThan((rounds * width) / 5)
-})
+}
+
+test.each(['write', 'read'] as const)('the input of a finished %s dies young', expectInputsToDieYoung)
+
+// Tells wait for timers, so a busy machine promotes more of them.
+test('the input of a finished tell dies young', { tags: 'long' }, () => expectInputsToDieYoung('tell'))
