@@ -386,7 +386,8 @@ export class Althing {
     this.#sentLogs = options.startLogs?.({ store: raw, world: given })
     this.logs = this.#sentLogs ?? ownLog(given.logger)
     const logging = this.#sentLogs === undefined ? given : { ...given, logger: this.#sentLogs }
-    const world = withMaxOutage(withCompatibility(logging, options), options)
+    // The copy that carries `maxOutage` is resolved too, or every job and step would read the environment.
+    const world = withCompatibility(withMaxOutage(withCompatibility(logging, options), options), options)
     this.world = world
     followHealth(raw, world, base, options)
     this.store = new TypedStore(raw, codecFor(world), world.clock, world.timers, world)

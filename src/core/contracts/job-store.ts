@@ -44,9 +44,10 @@ export interface JobStore {
    * Subscribes to notifications that jobs may be available, or were taken from their worker, and returns a
    * function that unsubscribes. Notifications may be spurious: both kinds are sent on subscribing, and
    * whenever one may have been lost. With `worker`, `work` is reported only when it is offered to that worker,
-   * and `taken` also when the idle list has become unreliable.
+   * and `taken` also when the idle list has become unreliable. An engine may mark those of a new subscription
+   * with `isInitial`.
    */
-  listen(queue: string, hear: (notice: QueueNotice) => void, worker?: string): () => void
+  listen(queue: string, hear: (notice: QueueNotice, isInitial?: boolean) => void, worker?: string): () => void
   /** A condition for the store's transactions: the queue has no job of this id, in any state. */
   isAbsent(queue: string, id: string): Compare
   /** Closes this handle and releases its resources. */

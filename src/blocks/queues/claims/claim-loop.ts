@@ -7,6 +7,7 @@ import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { untilRoom } from '../../../core/block/insist.ts'
 import { nameOfSegment } from '../../../core/block/names.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
+import { keeps } from '../../../core/contracts/compatibility.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { ClaimReply, JobCommand, QueueStatus, StoredJob } from '../../../core/contracts/job-store.ts'
 import { pause, settledWithin } from '../../../core/contracts/waiting.ts'
@@ -299,6 +300,12 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     const { upgrades, queue, batcher } = this.link
     const member = new Membership(this.#options, lease, signal)
     const checking = new Chore(this.link, signal, () => this.#check(member))
+    // A check reads every held job again. Quick jobs end sooner than that, and their ends find a loss too.
+    const suspecting = new Chore(this.link, signal, async () => {
+      if (await this.#holdsSlowJob(signal)) checking.request()
+    })
+    const check = (isUnlikely: boolean): void =>
+      (isUnlikely && this.#sizer !== undefined ? suspecting : checking).request()
     try {
       const joined = await member.join()
       await this.#options.onJoin?.(member, joined)
@@ -317,13 +324,15 @@ export class ClaimLoop implements Claimer, ClaimOwner {
       this.#options.onServe?.(member)
       const wake = (): void => this.#wake()
       upgrades.followOldProducers(queue, signal, wake)
-      const wakeups = new Wakeups(this.link, member, { wake, check: () => checking.request() })
+      const wakeups = new Wakeups(this.link, member, { wake, check })
       this.#wakeups = wakeups
       this.#wakeAfter(0)
       const onLook = (status: QueueStatus): void => {
         const stored = status.workers[member.name] ?? 0
         const mayHaveLost = !wakeups.hearsAll && stored < this.#running.size + this.#ready.length
-        if (mayHaveLost || (this.#isUnsure && member.name in status.workers)) checking.request()
+        if (this.#isUnsure && member.name in status.workers) checking.request()
+        // A status that is older than the last claim looks like a loss.
+        else if (mayHaveLost) check(true)
         if (status.counts.waiting + status.counts.delayed > 0) wakeups.checkForWork()
         this.#options.onLook?.(status)
       }
@@ -344,7 +353,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     await this.link.batcher.sent()
     if (this.#isUnsure) await this.#check(member).catch(() => {})
     // Once the lease is gone, another worker would take the jobs back, and count that as a crash.
-    if (hasJobs && this.closing.aborted)
+    if (hasJobs && this.closing.aborted && !keeps(this.link.world, 'job-crashes'))
       await settledWithin(this.link.world, member.takeBack(member.name), handOverMs)
     await member.lease.release()
     if (hasJobs) await member.takeBack(member.name)
@@ -357,6 +366,14 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     for (const { job } of this.#ready.splice(0)) void this.#giveBack(job)
     for (const claim of this.#running) claim.lost.abort(reason)
     this.#running.clear()
+  }
+
+  /** Whether a job that this worker holds now is still unfinished after `holdMs`. */
+  async #holdsSlowJob(signal: AbortSignal): Promise<boolean> {
+    await this.link.batcher.sent()
+    const held = new WeakSet([...this.#ready, ...this.#running])
+    await pause(this.link.world, holdMs, signal)
+    return [...this.#ready, ...this.#running].some((claim) => held.has(claim))
   }
 
   /** Compares the jobs that this worker holds with those that the store has under its name. */

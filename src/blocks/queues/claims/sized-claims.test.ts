@@ -1,5 +1,13 @@
 import { expect, test } from 'vitest'
-import { type App, eventually, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
+import {
+  aborted,
+  type App,
+  eventually,
+  overriding,
+  simulate,
+  sleep,
+} from '../../../core/block/test-bed.test-support.ts'
+import { openJobs } from '../adapters/open-jobs.ts'
 import { withLinks } from '../queue-link.ts'
 import { QueueService } from '../queue-service.ts'
 import type { QueueSettingsOptions } from '../queue-settings.ts'
@@ -156,3 +164,31 @@ test.each([
       expect((await counts(app))[state]).toBe(1)
     }),
 )
+
+test('a new subscription reads no quick job again, but finds that a slow one was cancelled before it', () =>
+  simulate(async (app) => {
+    const stored = openJobs(app.store, app.world)
+    const list = stored.list.bind(stored)
+    let [reads, isAborted, subscribed] = [0, false, () => {}]
+    stored.list = (queue, query, call) => {
+      if (query.worker !== undefined) reads += 1
+      return list(queue, query, call)
+    }
+    stored.listen = (_queue, hear) => {
+      subscribed = () => hear('taken', true)
+      return () => {}
+    }
+    const queue = open({ ...app, store: overriding(app.store, { openJobs: async () => stored }) })
+    await queue.addMany(jobs(300))
+    const slow = await queue.add(-1)
+    queue.process(async ({ data, signal }) => {
+      if (data === 50) subscribed()
+      await (data < 0 ? aborted(signal).then(() => (isAborted = true)) : sleep(app.world, 1))
+    })
+    await sleep(app.world, 3_000)
+    await queue.cancel(slow.id)
+    expect([reads, isAborted]).toEqual([0, false])
+    subscribed()
+    await sleep(app.world, 300)
+    expect([reads, isAborted]).toEqual([1, true])
+  }))

@@ -9,8 +9,8 @@ const backupDelaysMs = [50, 250]
 
 interface Sleeper {
   wake(): void
-  /** A job may have been taken from this worker. */
-  check(): void
+  /** A job may have been taken from this worker. `isUnlikely`: a subscription has merely begun. */
+  check(isUnlikely: boolean): void
 }
 
 /**
@@ -79,9 +79,9 @@ export class Wakeups {
     const { name, signal } = this.#member
     const needsAll = !signal.aborted && this.hearsAll
     const needsOwn = !signal.aborted && this.#idle !== undefined
-    if (needsAll) this.#stopAll ??= detached(() => jobs.listen(queue, (notice) => this.#hearAny(notice)))
+    if (needsAll) this.#stopAll ??= detached(() => jobs.listen(queue, (...heard) => this.#hearAny(...heard)))
     if (needsOwn)
-      this.#stopOwn ??= detached(() => jobs.listen(queue, (notice) => this.#hearOwn(notice), name))
+      this.#stopOwn ??= detached(() => jobs.listen(queue, (...heard) => this.#hearOwn(...heard), name))
     if (!needsAll) {
       this.#stopAll?.()
       this.#delay?.cancel()
@@ -93,17 +93,17 @@ export class Wakeups {
     }
   }
 
-  #hearAny(notice: QueueNotice): void {
+  #hearAny(notice: QueueNotice, isInitial = false): void {
     this.#member.isActive = true
-    if (notice === 'taken') this.#sleeper.check()
+    if (notice === 'taken') this.#sleeper.check(isInitial)
     const delayMs = this.#idle && backupDelaysMs[this.#member.rank]
     if (delayMs !== undefined)
       this.#delay ??= this.#link.world.timers.after(delayMs, () => this.checkForWork())
     else if (notice === 'work') this.#sleeper.wake()
   }
 
-  #hearOwn(notice: QueueNotice): void {
-    if (notice === 'taken') this.#sleeper.check()
+  #hearOwn(notice: QueueNotice, isInitial = false): void {
+    if (notice === 'taken') this.#sleeper.check(isInitial)
     this.#isOffered = true
     this.#sleeper.wake()
   }

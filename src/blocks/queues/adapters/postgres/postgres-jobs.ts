@@ -139,12 +139,16 @@ class PostgresJobs implements SqlJobStore {
     )
   }
 
-  listen(queue: string, hear: (notice: QueueNotice) => void, worker?: string): () => void {
+  listen(
+    queue: string,
+    hear: (notice: QueueNotice, isInitial?: boolean) => void,
+    worker?: string,
+  ): () => void {
     return this.#notices.listen(
       queue,
       worker === undefined ? ['all'] : ['workers', `offers/${worker}`],
-      (kind) => {
-        if (kind !== 'events') hear(kind)
+      (kind, isInitial) => {
+        if (kind !== 'events') hear(kind, isInitial)
       },
     )
   }

@@ -15,7 +15,7 @@ interface Hearer {
   /** It hears only its own share of the queue's notifications. */
   readonly isAddressed: boolean
   readonly listeners: readonly ServerListener[]
-  readonly hear: (kind: Kind) => void
+  readonly hear: (kind: Kind, isInitial?: boolean) => void
   marks: readonly string[]
 }
 
@@ -48,14 +48,15 @@ export class QueueNotices {
   }
 
   /** Begins with every kind. Returns what stops it. */
-  listen(queue: string, addresses: readonly Address[], hear: (kind: Kind) => void): () => void {
-    const tellAll = (): void => {
-      for (const kind of kinds) if (this.#hearers.has(hearer)) hear(kind)
+  listen(queue: string, addresses: readonly Address[], hear: Hearer['hear']): () => void {
+    let connects = 0
+    const tellAll = (isInitial: boolean): void => {
+      for (const kind of kinds) if (this.#hearers.has(hearer)) hear(kind, isInitial)
     }
     const listeners = addresses.map((address, i) =>
       this.#listenerOn(
         this.#channel(queue, address),
-        () => (i === 0 ? tellAll() : hear('work')),
+        () => (i === 0 ? tellAll(++connects === 1) : hear('work')),
         (message) => {
           for (const kind of newsIn(message, hearer)) hear(kind)
         },
@@ -75,7 +76,7 @@ export class QueueNotices {
       this.#probe.start()
       void this.#poll(this.#polling.signal)
     }
-    if (!this.#isNotified && !hearer.isAddressed) queueMicrotask(tellAll)
+    if (!this.#isNotified && !hearer.isAddressed) queueMicrotask(() => tellAll(true))
     return () => {
       if (!this.#hearers.delete(hearer)) return
       for (const listener of listeners) listener.stop()
