@@ -50,7 +50,10 @@ export type ApprovalAnswer = boolean | { readonly approved: boolean; readonly re
 export interface DurableOptions {
   /** Gets the answer, the tool calls and the approvals as chunks for `useChat`. Pass the workflow's `output`. Default: none. */
   readonly live?: LiveStream<UIMessageChunk> | undefined
-  /** Runs as a step for each approval, for example to mail its token. Default: only `live` shows the token. */
+  /**
+   * Runs as a step for each approval, for example to mail its token. `live` then shows the request without the
+   * token, so its reader cannot approve. Default: the token is the approval's id in `live`.
+   */
   readonly onApproval?: (request: ApprovalRequest, step: RunningStep) => unknown
   /** A call is denied if its approval gets no answer within this time. Default `'1d'`. */
   readonly approvalTimeout?: Duration

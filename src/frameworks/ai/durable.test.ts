@@ -60,6 +60,11 @@ function mailTwice(caller: keyof typeof callers, crashes: boolean): Promise<void
     await turns.start(undefined, { id: '1' })
     await sleep('5s')
     expect(mails).toEqual([])
+    // Only the person whom `onApproval` asks can answer.
+    const chunks = (await live.read())?.chunks ?? []
+    const shown = chunks.flatMap((chunk) => (chunk.type === 'tool-approval-request' ? chunk.approvalId : []))
+    expect(shown.sort()).toEqual(['a', 'b'])
+    for (const token of tokens.values()) expect(JSON.stringify(chunks)).not.toContain(token)
     expect(await workflows.resolveToken(tokens.get('b') as string, true)).toBe('accepted')
     await sleep('5s')
     expect(mails.join()).toMatch(/^bob(?!.*alice)/)

@@ -54,15 +54,17 @@ export class ToolApprovals {
     const { token, expiresAtMs, wait } = await workflow.createToken<unknown>(`approval of ${name}`, {
       timeout: approvalTimeout,
     })
+    // The reader of the stream need not be the person whom `onApproval` asks.
+    const approvalId = onApproval === undefined ? token : toolCallId
     await show(this.#turn, `request for ${name}`, [
-      { type: 'tool-approval-request', approvalId: token, toolCallId, reason },
+      { type: 'tool-approval-request', approvalId, toolCallId, reason },
     ])
     if (onApproval !== undefined)
       await workflow.step(`ask for ${name}`, async (step) => {
         await onApproval({ ...call, token, expiresAtMs, reason }, step)
       })
     const verdict = (await wait().then(verdictOf, ifError('timeout'))) ?? timedOut
-    await show(this.#turn, `answer for ${name}`, answerChunks(token, toolCallId, verdict))
+    await show(this.#turn, `answer for ${name}`, answerChunks(approvalId, toolCallId, verdict))
     if (!verdict.approved) throw denial(verdict)
   }
 
