@@ -272,6 +272,29 @@ test("a test's clock leaves out waiting runs too, so a child may have its parent
       depth === 0 ? 0 : 1 + (await workflow.child('deeper', handle, depth - 1, { key: 'a' }))
     for (const perKey of [{ exclude: ['waiting'] }, { concurrency: 1, exclude: ['asleep'] }])
       expect(() => workflows.open('depth', body, { perKey } as object)).toThrow('perKey.exclude')
-    workflows.open('depth', body, { perKey: { concurrency: 1, exclude: ['waiting'] } })
+    workflows.open('depth', body, { perKey: { concurrency: 1, exclude: ['children'] } })
     expect(await handle.run(2, { key: 'a' })).toBe(2)
   }))
+
+test.each([
+  [['waiting'], ['first', 'second']],
+  [
+    ['waiting', 'children'],
+    ['second', 'first'],
+  ],
+] as const)('excluding %j, a run with a child and the next one answer in the order %j', (exclude, order) =>
+  simulate(async (app) => {
+    const service = new TransactionService(app)
+    const answers: string[] = []
+    const expert = service.open('expert', (workflow) => workflow.step('think', () => sleep(app.world, 5_000)))
+    const body = async (workflow: WorkflowContext) => {
+      if (workflow.id === 'first') await workflow.child('ask', expert, null)
+      await workflow.step('answer', () => answers.push(workflow.id))
+      await workflow.waitFor('approval')
+    }
+    const turn = service.open('turn', body, { perKey: { concurrency: 1, exclude } })
+    for (const id of ['first', 'second']) await turn.start(null, { id, key: 'ada' })
+    await sleep(app.world, 20_000)
+    expect(answers).toEqual(order)
+  }),
+)

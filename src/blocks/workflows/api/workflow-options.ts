@@ -37,10 +37,11 @@ export interface WorkflowOptions {
     readonly concurrency?: number
     readonly rate?: RateOption
     /**
-     * Runs that `concurrency` leaves out. `waiting` runs wait for a signal, token, sleep or child. Such a run takes
-     * another turn before it goes on, ahead of those that have not begun. Default: none.
+     * Runs that `concurrency` leaves out. `waiting` runs wait for a signal, token or sleep. Those with an unfinished
+     * child need `children`. Such a run takes another turn before it goes on, ahead of those that have not begun.
+     * Default: none.
      */
-    readonly exclude?: readonly ('waiting' | 'parked')[]
+    readonly exclude?: readonly ('waiting' | 'children' | 'parked')[]
   }
   /**
    * How often a compensation, or a step past the point of no return, may fail before the workflow is parked
@@ -97,7 +98,7 @@ export function workflowDefaults(options: WorkflowOptions): WorkflowDefaults {
     const { exclude = [], ...limits } = perKey
     queueSettings({ perKey: limits })
     if (!Array.isArray(exclude) || exclude.some((state) => !uncountedStates.includes(state)))
-      throw invalidArgument('perKey.exclude', exclude, "a list of 'waiting' and 'parked'")
+      throw invalidArgument('perKey.exclude', exclude, "a list of 'waiting', 'children' and 'parked'")
     if (exclude.length > 0 && limits.concurrency === undefined)
       throw invalidArgument('perKey.concurrency', undefined, 'a number, if you set perKey.exclude')
   }

@@ -4,10 +4,10 @@ import { priorityMax } from '../../../core/messages/message.ts'
 import type { RunHead } from '../storage/run-store.ts'
 import { parkedReason } from './lifecycle.ts'
 import type { RunParts } from './run-parts.ts'
-import { lostSteps, queuedJob, type RunRecord } from './run-record.ts'
+import { lostSteps, queuedJob, type RunRecord, type StepRecord } from './run-record.ts'
 import { newTurn } from './run-start.ts'
 
-export const uncountedStates = ['waiting', 'parked'] as const
+export const uncountedStates = ['waiting', 'children', 'parked'] as const
 export type UncountedState = (typeof uncountedStates)[number]
 
 /** Stands in `turn.job`. The job that held the turn no longer finds its id there, and ends, in every release. */
@@ -20,10 +20,13 @@ export const turnCheckPrefix = 'check-'
 export function restingTurn(record: RunRecord, exclude: readonly UncountedState[] = []): RunRecord['turn'] {
   const { turn, state, steps } = record
   if (turn === undefined || exclude.length === 0) return turn
-  const isWaiting =
-    state === 'running' && !steps.some((step) => step.kind === 'step' && step.state === 'open')
+  const has = (kind: StepRecord['kind']): boolean =>
+    steps.some((step) => step.kind === kind && step.state === 'open')
+  const isWaiting = state === 'running' && !has('step')
   const isLeftOut =
-    parkedReason(record) === undefined ? isWaiting && exclude.includes('waiting') : exclude.includes('parked')
+    parkedReason(record) === undefined
+      ? isWaiting && exclude.includes(has('child') ? 'children' : 'waiting')
+      : exclude.includes('parked')
   return isLeftOut ? { key: turn.key, job: noTurn } : turn
 }
 
