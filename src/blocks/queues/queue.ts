@@ -44,7 +44,16 @@ import { checkProducerSettings } from './producer-settings.ts'
 import { type QueueSettingsOptions, settingNames } from './queue-settings.ts'
 import { isOfWorkflow } from './queue-keys.ts'
 import { type ReceivedJob, type ReceiveOptions, Receiver } from './receiver.ts'
-import { checkRepeatId, listRepeats, type RepeatedJob, type RepeatOption, setRepeat } from './repeats.ts'
+import {
+  addOverdue,
+  checkRepeatId,
+  listRepeats,
+  type RepeatedJob,
+  type RepeatOption,
+  repeatTimes,
+  setRepeat,
+} from './repeats.ts'
+import { missedRule } from './missed-repeats.ts'
 import type { JobHandler, JobWorker, WorkerOptions } from './worker.ts'
 import {
   callNames,
@@ -393,7 +402,17 @@ export class Queue<Payload = unknown, Result = unknown> {
     const read = (name: 'missed' | 'maxMissed'): unknown =>
       isOfWorkflow(keys.name) ? options[name] : newOption(world, name, options[name])
     const { cron, timeZone, every } = options
-    const schedule = { cron, timeZone, every, missed: read('missed'), maxMissed: read('maxMissed') }
+    const schedule: RepeatOption = {
+      cron,
+      timeZone,
+      every,
+      missed: read('missed'),
+      maxMissed: read('maxMissed'),
+    }
+    if (missedRule(schedule).missed === 'run-all') {
+      repeatTimes(schedule)
+      await addOverdue(this.#parts.link, key, { signal: options.signal, timeoutMs: options.timeoutMs })
+    }
     await setRepeat(store, key, schedule, header, text, options, isCode ? code : undefined)
     if (!isCode) this.#parts.withdraw(id)
   }

@@ -21,15 +21,15 @@ import {
   settleMs,
   stuckSchedules,
 } from '../cron/declared-schedules.ts'
-import { writtenAt, isAbsent } from '../../core/block/key-operations.ts'
-import { checkedName, nameOfSegment, shortText } from '../../core/block/names.ts'
+import { writtenAt, isAbsent, readKeys } from '../../core/block/key-operations.ts'
+import { checkedName, keySegment, nameOfSegment, shortText } from '../../core/block/names.ts'
 import { compareAndWrite } from '../../core/block/compare-and-write.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import { followRange, type RangeState } from '../../core/block/range-follower.ts'
 import type { Chore } from './claims/chore.ts'
 import type { Membership } from './claims/membership.ts'
 import { additionOf } from './job-addition.ts'
-import { bodyOf, encodeRecord, headerOf, jobBody, type JobHeader } from './job-record.ts'
+import { bodyOf, encodeRecord, headerOf, jobBody, type JobHeader, valueIn } from './job-record.ts'
 import { dueOccurrence, type MissedRule, missedRule } from './missed-repeats.ts'
 import { lastSegment, type QueueKeys } from './queue-keys.ts'
 import type { QueueLink } from './queue-link.ts'
@@ -95,6 +95,8 @@ export type SeenRepeats = Map<ByteString, KeyValue>
 const lookMs = 1_000
 /** Leaves room for `@<time>` in the id of a job. */
 const idCharsMax = 242
+/** Twice the largest `maxMissed`. Only an interval of milliseconds owes more, and the rest follows the new definition. */
+const maxOverdue = 1_000
 
 /** Throws `invalid-argument`. Set up again with the same times, a job that was due meanwhile still comes. */
 export async function setRepeat(
@@ -298,28 +300,64 @@ export class Repeats {
 
   /** Adds one occurrence. If more are due, the watch brings the repeat back for the next. */
   async #add(repeat: KnownRepeat, nowMs: number): Promise<void> {
-    const { store, keys, queue } = this.#link
-    const { key, value, modRevision } = repeat.kv
-    const [header, data] = [headerOf<RepeatHeader>(value), bodyOf(value)]
-    const { atMs, isSkipped } = dueOccurrence(repeat.times, header, header.lastMs, nowMs)
-    const id = lastSegment(key) + encodeURIComponent(`@${atMs}`)
-    const { job, then } = additionOf(
-      keys,
-      id,
-      jobBody({ ...header.job, atMs: nowMs }, textFromBytes(data)),
-      nowMs,
-      true,
-    )
-    const compare = [writtenAt(key, modRevision)]
-    const advance = { op: 'put', key, value: encodeRecord({ ...header, lastMs: atMs }, data) } as const
-    const add = () =>
-      this.#link.run({
-        commands: [{ queue, type: 'add', jobs: [job] }],
-        txn: { compare, then: [...then, advance] },
-      })
-    if (isSkipped || (await add()).refused === 'job') await store.txn({ compare, then: [advance] })
+    await addOccurrence(this.#link, repeat, nowMs)
     repeat.nextMs = Infinity
   }
+}
+
+/** Commits the next due job with its time, unless the repeat has changed. */
+async function addOccurrence(
+  link: QueueLink,
+  { kv, times }: Pick<KnownRepeat, 'kv' | 'times'>,
+  nowMs: number,
+  call?: CallOptions,
+): Promise<void> {
+  const { store, keys, queue } = link
+  const { key, value, modRevision } = kv
+  const [header, data] = [headerOf<RepeatHeader>(value), bodyOf(value)]
+  const { atMs, isSkipped } = dueOccurrence(times, header, header.lastMs, nowMs)
+  const id = lastSegment(key) + encodeURIComponent(`@${atMs}`)
+  const { job, then } = additionOf(
+    keys,
+    id,
+    jobBody({ ...header.job, atMs: nowMs }, textFromBytes(data)),
+    nowMs,
+    true,
+  )
+  const compare = [writtenAt(key, modRevision)]
+  const advance = { op: 'put', key, value: encodeRecord({ ...header, lastMs: atMs }, data) } as const
+  const add = () =>
+    link.run(
+      {
+        commands: [{ queue, type: 'add', jobs: [job] }],
+        txn: { compare, then: [...then, advance] },
+      },
+      call,
+    )
+  if (isSkipped || (await add()).refused === 'job') await store.txn({ compare, then: [advance] }, call)
+}
+
+/** Adds the jobs that a repeat with `'run-all'` still owes, so that a new definition applies only to later times. */
+export async function addOverdue(link: QueueLink, key: ByteString, call: CallOptions): Promise<void> {
+  const nowMs = link.world.clock.wallMs()
+  for (let count = 0; count < maxOverdue; count++) {
+    const [kv] = await readKeys(link.store, [key], call)
+    if (kv === undefined) return
+    const header = headerOf<RepeatHeader>(kv.value)
+    const times = timesOf(header)
+    if (header.missed !== 'run-all' || times.next(header.lastMs) > nowMs) return
+    await addOccurrence(link, { kv, times }, nowMs, call)
+  }
+}
+
+/** The payload of a repeat, or `undefined` if there is no such repeat. */
+export async function repeatData(
+  { store, keys }: QueueLink,
+  id: string,
+  call: CallOptions,
+): Promise<unknown> {
+  const [kv] = await readKeys(store, [keys.of('repeats', keySegment('id', id))], call)
+  return kv && valueIn(textFromBytes(bodyOf(kv.value)))
 }
 
 export async function listRepeats(

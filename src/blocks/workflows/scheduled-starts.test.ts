@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { effort } from '../../../test/levels/level.ts'
 import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { testWorkflow } from '../../testing/workflows/index.ts'
+import { QueueKeys } from '../queues/queue-keys.ts'
 import { QueueOverview } from '../queues/queue-overview.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 import type { WorkflowContext } from './api/workflow-context.ts'
@@ -230,6 +231,52 @@ describe('a schedule', () => {
       await deliver()
       await expect(flow.status('tick@1')).rejects.toMatchObject({ code: 'not-found' })
     }))
+
+  test.each(['1m', '30s'])(
+    'bills overdue periods at their own time and price, when it changes to every %s',
+    (every) =>
+      simulate(async (app) => {
+        const service = new TransactionService(app)
+        const rent = service.open<number>('rent')
+        await rent.repeat('lease', 100, { every: '1m', missed: 'run-all' })
+        const firstMs = (await rent.repeats())[0]?.nextAtMs as number
+        await sleep(app.world, firstMs + 160_000 - app.world.clock.wallMs())
+        await rent.repeat('lease', 200, { every, missed: 'run-all' })
+        const bills: string[] = []
+        service.open('rent', async (workflow, cents: number) => {
+          const period = (workflow.now() - firstMs) / 60_000
+          await workflow.step('bill', () => bills.push(`${period}: ${cents}`))
+        })
+        await sleep(app.world, 30_000)
+        expect(bills.sort()).toEqual(['0: 100', '1: 100', '2: 100', '3: 200'])
+      }),
+  )
+
+  test('gives an occurrence the same keys after a deploy and a restore, but not in another store', async () => {
+    const schedule = { cron: '* * * * *', missed: 'run-all' } as const
+    const key = new QueueKeys('transactions/rent').of('repeats', 'lease')
+    let backup: Uint8Array | undefined
+    const charges: [id: string, key: string][] = []
+    for (const [seed, store] of ['original', 'restored', 'other'].entries())
+      await simulate(async (app) => {
+        if (store === 'restored')
+          await app.store.txn({ then: [{ op: 'put', key, value: backup as Uint8Array }] })
+        const service = new TransactionService(app)
+        const rent = service.open('rent')
+        await rent.repeat('lease', null, schedule)
+        backup ??= (await app.store.range({ key })).kvs[0]?.value
+        await rent.repeat('lease', null, schedule)
+        await sleep(app.world, ((await rent.repeats())[0]?.nextAtMs as number) - app.world.clock.wallMs())
+        service.open('rent', (workflow) =>
+          workflow.step('charge', (step) => charges.push([workflow.id, step.key])),
+        )
+        await sleep(app.world, 5_000)
+      }, seed + 1)
+    const [original, restored, other] = charges
+    expect(restored).toEqual(original)
+    expect(other?.[0]).toBe(original?.[0])
+    expect(other?.[1]).not.toBe(original?.[1])
+  })
 
   test('is replaced by its id, and its runs take turns and report their ends', () =>
     simulate(async (app) => {

@@ -7,7 +7,7 @@ import { ownedWork } from './owned-work.ts'
 import * as queues from './queues.ts'
 import * as safeDefaults from './safe-defaults.ts'
 import type { Scenario } from './scenario.ts'
-import { scheduledStarts } from './scheduled-starts.ts'
+import { overduePeriods, scheduledStarts } from './scheduled-starts.ts'
 import * as sessions from './sessions.ts'
 import * as state from './state.ts'
 import { tokensAndTurns } from './tokens.ts'
@@ -39,5 +39,6 @@ export const scenarios: Scenarios = {
   liveParts,
   ownedWork,
   scheduledStarts,
+  overduePeriods,
   tokensAndTurns,
 }

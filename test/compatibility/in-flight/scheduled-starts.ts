@@ -59,3 +59,25 @@ async function resume({ workflows }: Althing): Promise<void> {
 }
 
 export const scheduledStarts: Scenario = { since: '0.6.0', begin, resume }
+
+/** A schedule that catches up. Its first period was overdue when the price changed, so that one is stored as a job. */
+export const overduePeriods: Scenario<number> = {
+  since: '0.6.0',
+  async begin({ workflows }) {
+    const rent = workflows.open('rent', undefined, { keepFor: century })
+    const rule = { missed: 'run-all', maxMissed: 2, standalone: true } as const
+    await rent.repeat('lease', 100, { every: '1s', ...rule })
+    const firstMs = (await rent.repeats())[0]?.nextAtMs as number
+    await eventually('the first period is due', async () => Date.now() > firstMs || undefined)
+    await rent.repeat('lease', 200, { every: '1d', ...rule })
+    return firstMs
+  },
+  async resume({ workflows }, firstMs) {
+    const rent = workflows.open('rent', async (workflow, cents: number) => [workflow.now(), cents])
+    const bill = await eventually('the first period is billed', () =>
+      rent.result(`lease@${firstMs}`).catch(() => undefined),
+    )
+    assert.deepEqual(bill, [firstMs, 100])
+    assert.equal(await rent.stopRepeating('lease'), true)
+  },
+}

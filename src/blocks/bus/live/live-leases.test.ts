@@ -123,3 +123,23 @@ test("an erased run's stream is gone after the retention", () =>
     await context.sleep('2m')
     expect(await stored()).toEqual([])
   }, newest))
+
+test.each(['resume', 'restart'] as const)('%s reopens the stream before any worker gets to it', (repair) =>
+  testWorkflow(async (context) => {
+    const { turns, live, state, followed } = scene(context)
+    await turns.start('hi', { id: 'a' })
+    await context.sleep('1s')
+    state.isDown = true
+    await turns.signal('a', 'answer', 'yes')
+    await context.sleep('1s')
+    await turns.close()
+    await turns[repair]('a', { dryRun: true })
+    expect(await live.read()).toMatchObject({ state: 'ended', error: 'failed' })
+    await turns[repair]('a')
+    expect((await live.read())?.state).not.toBe('ended')
+    const following = followed()
+    await scene(context).turns.signal('a', 'answer', 'yes')
+    await context.sleep('1s')
+    expect((await following).slice(-2)).toEqual(['yes', 'end'])
+  }, newest),
+)

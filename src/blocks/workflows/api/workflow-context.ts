@@ -332,7 +332,10 @@ export interface WorkflowContext {
   patched(name: string): boolean
   /** Publishes JSON of up to 64 KiB, which others read with `state(id)`. */
   setState(value: unknown): void
-  /** A replay-safe `Date.now()`. Returns the time at which the latest step or wait ended. */
+  /**
+   * A replay-safe `Date.now()`. Returns the time at which the latest step or wait ended. A delayed or scheduled
+   * run begins with its due time, even if it is late.
+   */
   now(): number
   /** A replay-safe `Math.random()`. */
   random(): number

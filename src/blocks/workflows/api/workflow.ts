@@ -47,7 +47,7 @@ import { traceWorkflow } from '../engine/workflow-trace.ts'
 import type { RerunPlan } from '../repair/rerun.ts'
 import { resume } from '../repair/resume.ts'
 import { awaitResult, type ResultOptions } from '../../../core/block/result-wait.ts'
-import { endOutput } from '../engine/run-output.ts'
+import { endOutput, reopenOutput } from '../engine/run-output.ts'
 import { Endings, type OpenNotices } from '../../queues/endings.ts'
 import type { MissedPolicy } from '../../cron/cron-types.ts'
 import type { RepeatedJob, RepeatOption } from '../../queues/repeats.ts'
@@ -269,6 +269,9 @@ export class Workflow<Input = unknown, Result = unknown> {
     const { cron, timeZone, every, missed, maxMissed, standalone, signal } = options
     const checked = this.#form.schema ? await checkedData(this.#form.schema, input, 'input') : input
     const each = { ...newRecord(world, this.#form, checked, options), ...ownershipIn(world, options) }
+    // Idempotency keys derive from it. So an occurrence that a restore brings back keeps its keys, across deploys too.
+    const stored = await this.#parts.jobs.repeatedStart?.(this.#form.queue, id, { signal })
+    each.nonce = stored?.each.nonce ?? each.nonce
     const schedule = { cron, timeZone, every, missed, maxMissed, standalone, signal, priority: each.priority }
     await schedules.repeat(id, { repeats: this.name, each }, schedule)
   }
@@ -467,7 +470,7 @@ export class Workflow<Input = unknown, Result = unknown> {
    */
   async retry(id: string, options?: CallOptions): Promise<boolean> {
     options = this.#checked(options, [], 'ignore')
-    return await this.#withRun(id, options, (path) => retry(this.#parts, path, options))
+    return await this.#rerunning(id, options, (path) => retry(this.#parts, path, options))
   }
 
   /**
@@ -502,7 +505,7 @@ export class Workflow<Input = unknown, Result = unknown> {
       throw invalidArgument('skip', name, 'the step that has this result')
     const skip = name === undefined ? undefined : { name, result: this.#resultText(result) }
     const request = { isDry: isDryRun(options), choices: checkedChoices(options), skip }
-    return await this.#withRun(id, options, (path) => resume(this.#parts, path, request, callOf(options)))
+    return await this.#rerunning(id, options, (path) => resume(this.#parts, path, request, callOf(options)))
   }
 
   /** Returns the steps that a restart would repeat and keep, and changes nothing. */
@@ -521,7 +524,9 @@ export class Workflow<Input = unknown, Result = unknown> {
   ): Promise<RerunPlan | void> {
     options = this.#checked(options, ['step', 'dryRun'])
     const what = { from: options.step, isDry: isDryRun(options) }
-    const plan = await this.#withRun(id, options, (path) => restart(this.#parts, path, what, callOf(options)))
+    const plan = await this.#rerunning(id, options, (path) =>
+      restart(this.#parts, path, what, callOf(options)),
+    )
     return what.isDry ? plan : undefined
   }
 
@@ -615,6 +620,17 @@ export class Workflow<Input = unknown, Result = unknown> {
       call,
       stop,
     )
+  }
+
+  /** A client that follows the output after such a call must not get the earlier end. */
+  async #rerunning<T>(
+    id: string,
+    options: (CallOptions & { readonly dryRun?: boolean }) | undefined,
+    call: (path: string) => Promise<T | undefined>,
+  ): Promise<T> {
+    const outcome = await this.#withRun(id, options, call)
+    if (options?.dryRun !== true) await reopenOutput(this.#parts, this.#form.output, pathOf(this.name, id))
+    return outcome
   }
 
   #schedules(): Schedules {

@@ -16,6 +16,8 @@ export async function storeRepeatedStart(
   const record = {
     ...startingAt(each, world.clock.wallMs()),
     ...newTurn(world, each.turn?.key),
+    // `workflow.now()` starts here, so a late run knows its period.
+    run: { number: 1, atMs: Number(id.slice(id.lastIndexOf('@') + 1)) },
     nonce: digestOf([each.nonce, id]).slice(0, each.nonce.length),
   }
   await storeStagedStart(parts, { path: pathOf(name, id), record })

@@ -54,6 +54,26 @@ export async function endOutput(
   }
 }
 
+/** Reopens the stream of a run that goes on again, ahead of its task. Never rejects: the task does the same. */
+export async function reopenOutput(
+  parts: RunParts,
+  output: WorkflowForm['output'],
+  path: string,
+): Promise<void> {
+  if (output === undefined) return
+  try {
+    const stream: RunOutput & Partial<FollowsRun> = output(placeOf(path).id)
+    await stream[followRun]?.(async () => {
+      const head = await parts.runs.head(path)
+      return head === undefined || hasEnded(head.record) ? undefined : stateOf(head.record)
+    })
+  } catch {
+    // The task reports a failure that lasts.
+  }
+  // The run may have ended again before that write, and found nothing to change.
+  await endOutput(parts, output, path)
+}
+
 function stateOf(record: RunRecord): RunState {
   // Browsers get this text, so it names only the state.
   const error = hasEnded(record) && record.state !== 'completed' ? runOutcome(record).state : undefined

@@ -254,7 +254,7 @@ export interface RunRecord extends Ownership {
   isSharedByStep?: boolean
   /** The seed of the saga's random values. Set after a restart. */
   readonly seed?: string
-  /** The run's number and start time. Present only after `continueAsNew` or a delay. */
+  /** The run's number and start time. Present only after `continueAsNew` or a delay, or on a schedule. */
   readonly run?: { readonly number: number; readonly atMs: number }
   /** The parent workflow, the id of the message that it gets when this workflow ends, and the key that they share. */
   readonly parent?: { readonly path: string; readonly mail: string; readonly key?: string | undefined }

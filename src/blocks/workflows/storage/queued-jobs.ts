@@ -51,6 +51,7 @@ import {
   turnQueueOf,
   type Wake,
 } from './run-jobs.ts'
+import { repeatData } from '../../queues/repeats.ts'
 import { type JobData, stagedText, wakeText, workIn } from './job-data.ts'
 import { StickyJobs } from './sticky-jobs.ts'
 import { KeyTurns } from './key-turns.ts'
@@ -271,6 +272,10 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
 
   schedules(queue: string): Schedules {
     return this.queue(queue) as unknown as Queue<RepeatedStart>
+  }
+
+  async repeatedStart(queue: string, id: string, options: CallOptions): Promise<RepeatedStart | undefined> {
+    return (await repeatData(this.#link(queue), id, options)) as RepeatedStart | undefined
   }
 
   async stop(queue: string): Promise<void> {

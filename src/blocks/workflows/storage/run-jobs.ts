@@ -154,6 +154,8 @@ export interface RunJobs {
   /** Starts a worker, or changes the queue's worker. A job is redelivered if its handler rejects. */
   work(queue: string, concurrency: number, handle: Handler<RunJob>, store: DataHandler): void
   schedules(queue: string): Schedules
+  /** The start that this schedule repeats, if it is stored. */
+  repeatedStart?(queue: string, id: string, options: CallOptions): Promise<RepeatedStart | undefined>
   /** Begins the queue's keyed runs within these limits. Without limits, it stops doing so. */
   takeTurns?(parts: TurnParts, queue: string, limits: TurnLimits | undefined): void
   /** The queues whose names begin so, including all that have a worker. */
