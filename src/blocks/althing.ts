@@ -184,17 +184,21 @@ interface Observers {
  * await althing.close()
  * ```
  */
-export function open<Release extends Compatibility | undefined = undefined>(
+export function open<Release extends Compatibility | undefined = undefined, _Target = unknown>(
   target: string | OwnClient,
   options?: OpenOptions & { readonly compatibility?: Release },
 ): Promise<TypesOfSetting<Release> & Althing>
+// Only overloads with the same type parameters give their parameters' types to a function of `typeof open`.
 /** The same call, with the plain types under any setting. */
-export function open(target: string | OwnClient, options?: OpenOptions): Promise<Althing>
+export function open<_Release extends Compatibility | undefined = undefined, _Target = unknown>(
+  target: string | OwnClient,
+  options?: OpenOptions,
+): Promise<Althing>
 /**
  * The same call. A wrapper that takes `Parameters<typeof open>` gets this signature, and may treat the target as a
  * URL or pass a client.
  */
-export function open<Target>(
+export function open<_Release extends Compatibility | undefined = undefined, Target = unknown>(
   target: unknown extends Target ? Lenient<string | OwnClient> : Target & (string | OwnClient),
   options?: OpenOptions,
 ): Promise<Althing>

@@ -61,9 +61,33 @@ test('a wrapper of open may read its URL, or pass a pool', async () => {
     schemes.push(given[0].split(':')[0])
     return open(...given)
   }
-  await (await logged('memory:')).close()
+  const typed: typeof open = (target, options) => logged(target, options)
+  await (await typed('memory:')).close()
   expect(schemes).toEqual(['memory'])
   expectTypeOf<[Pool]>().toExtend<Parameters<typeof logged>>()
   // @ts-expect-error A variable of the environment may be missing.
   await expect(open(process.env['ALTHING_NO_SUCH_URL'])).rejects.toMatchObject({ code: 'invalid-argument' })
+})
+
+test("the type of a workflow's handle can be derived from `open` and its type arguments", async () => {
+  await using althing = await open('memory:')
+  type Derived = ReturnType<typeof althing.workflows.open<number, string>>
+  const handle: Derived = althing.workflows.open('text', async (_, count: number) => String(count))
+  expectTypeOf(handle.result).returns.resolves.toBeString()
+  expect(await handle.run(1)).toBe('1')
+})
+
+test('an option that 0.5 ignored without a setting stays ignored', async () => {
+  using _warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  await using althing = await open('memory:')
+  const shared = { every: '1h', standalone: 'yes' }
+  const database = { ttl: 1_000, schema: 'public' }
+  expect(await althing.caches.open<number>('users', database).getOrLoad('a', () => 2)).toBe(2)
+  const queue = althing.queues.open('mail', { results: { data: true } })
+  await queue.repeat('hourly', 1, shared)
+  queue.process(() => 'sent')
+  await (await queue.add('secret', { id: 'a' })).result()
+  expect(JSON.stringify(await althing.queues.overview.jobs('mail', { state: 'completed' }))).not.toContain(
+    'secret',
+  )
 })

@@ -1,5 +1,6 @@
 import type { Duration } from '../../core/base/duration.ts'
 import type { WriteOptions } from '../../core/contracts/store.ts'
+import type { Foreign } from '../../core/base/lenient.ts'
 import type { StandardSchema } from '../../core/schemas/standard-schema.ts'
 import type { Lenient } from '../../core/base/lenient.ts'
 
@@ -63,7 +64,7 @@ export interface CacheOptions<Value> {
    * A Standard Schema for the values, such as one of Zod. An entry that does not fit, such as one of an older
    * release of your program, counts as a miss. A loaded or set value that does not fit is refused.
    */
-  readonly schema?: StandardSchema<Value>
+  readonly schema?: StandardSchema<Value> | Foreign
   /** How long a value is fresh. Default '5m'. */
   readonly ttl?: Duration
   /**

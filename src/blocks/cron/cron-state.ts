@@ -45,10 +45,13 @@ export type CronEnd = Pick<CronRecord, 'outcome' | 'durationMs' | 'result' | 'er
  */
 export class CronChange {
   readonly records: CronRecord[] = []
+  readonly #mayCatchUp: boolean
   #state: CronState
   #isChanged = false
 
-  constructor(state: CronState) {
+  /** `mayCatchUp`: the setting lets `'run-all'` begin a catch-up. */
+  constructor(state: CronState, mayCatchUp = false) {
+    this.#mayCatchUp = mayCatchUp
     this.#state = state
   }
 
@@ -65,7 +68,8 @@ export class CronChange {
     const { definition, decidedUntilMs, paused, isCatchingUp, waiting, running } = this.#state
     if (paused !== undefined) return
     const { missed, missedMax, runsMax } = definition
-    const max = missed === 'run-all' ? missedMax + catchUpRoom : Math.max(missedMax, runsMax) + 1
+    const catchesUp = missed === 'run-all' && (this.#mayCatchUp || isCatchingUp === true)
+    const max = catchesUp ? missedMax + catchUpRoom : Math.max(missedMax, runsMax) + 1
     const due = times.between(decidedUntilMs, nowMs, max)
     const last = due.at(-1)
     if (last === undefined) return
@@ -75,7 +79,7 @@ export class CronChange {
     // Several are due at once only after downtime, even if that was shorter than `startWithin`.
     const isBehind =
       late.length > 0 || due.length > 1 || (isCatchingUp && waiting.length + running.length > 0)
-    this.#set({ isCatchingUp: (missed === 'run-all' && isBehind) || undefined })
+    this.#set({ isCatchingUp: (catchesUp && isBehind) || undefined })
     this.#decideMissed(late, prompt)
     const skipped = prompt.filter((atMs, index) => !this.#admit(atMs, index === 0 ? late.length : 0))
     // The first one would have stood for those that were missed.

@@ -9,8 +9,8 @@ import type { StoredError } from '../../core/retries/stored-error.ts'
  * running.
  * - `'skip'` only records their number in the history.
  * - `'run-once'` runs once for all of them, with their number in `run.missed`.
- * - `'run-all'` runs the latest `maxMissed` of them, oldest first. Later occurrences queue behind them until the
- *   schedule has caught up, whatever its `overlap`.
+ * - `'run-all'` runs the latest `maxMissed` of them, oldest first. With `compatibility: '0.6'`, later occurrences
+ *   queue behind them until the schedule has caught up, whatever its `overlap`.
  */
 export type MissedPolicy = 'skip' | 'run-once' | 'run-all'
 

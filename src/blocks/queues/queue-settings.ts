@@ -51,16 +51,20 @@ export interface QueueSettingsOptions {
     readonly most?: number
     /**
      * Whether a completed job keeps its data, so that a search finds it. Of larger data, it keeps the first
-     * 16,384 characters. Default false, or true with `compatibility: '0.6'`.
+     * 16,384 characters. It needs `compatibility: '0.5'` or later. Default false, or true with `compatibility: '0.6'`.
      */
-    readonly data?: boolean
+    readonly data?: Lenient<boolean>
   }
 }
 
 export interface QueueSettings extends QueueLimits {
   readonly attempts: number
   readonly backoff: BackoffRange
-  readonly results: { readonly forMs: number; readonly most: number; readonly data?: boolean | undefined }
+  readonly results: {
+    readonly forMs: number
+    readonly most: number
+    readonly data?: Lenient<boolean> | undefined
+  }
 }
 
 export const settingNames = ['concurrency', 'rate', 'perKey', 'attempts', 'backoff', 'results'] as const
@@ -72,9 +76,9 @@ export function queueSettings(options: QueueSettingsOptions = {}, setting: Setti
   checkOptionNames(setting, perKey ?? {}, ['concurrency', 'rate'], 'warn')
   for (const each of [rate, perKey?.rate]) checkOptionNames(setting, each, ['max', 'per'])
   checkOptionNames(setting, options.results ?? {}, ['for', 'max', 'most', 'data'], 'warn')
-  const data = options.results?.data
   // Without a setting, 0.5 ignored this name.
-  if (typeof data !== 'boolean' && newOption(setting, 'results.data', data) !== undefined)
+  const data: unknown = newOption(setting, 'results.data', options.results?.data)
+  if (typeof data !== 'boolean' && data !== undefined)
     throw invalidArgument('results.data', data, 'true or false')
   const keepFor = newOption(setting, 'keepFor', options.keepFor)
   const results = withDefaults(
@@ -99,7 +103,7 @@ export function queueSettings(options: QueueSettingsOptions = {}, setting: Setti
           ? durationArgument('results.for', results.for)
           : durationArgument('keepFor', keepFor),
       most: wholeNumber(`results.${maxName(options.results)}`, results.most, 0, most),
-      data: typeof data === 'boolean' ? data : undefined,
+      data,
     },
   }
 }

@@ -383,7 +383,8 @@ export class Queue<Payload = unknown, Result = unknown> {
     this.#assertOpen()
     checkOptionNames(this.#world, options, [...repeatOptionNames, ...jobOptionNames], 'warn')
     const { standalone = false } = options
-    if (typeof standalone !== 'boolean') throw invalidArgument('standalone', standalone, 'true or false')
+    if (typeof standalone !== 'boolean' && newOption(this.#world, 'standalone', standalone) !== undefined)
+      throw invalidArgument('standalone', standalone, 'true or false')
     warnOfIgnoredOption('queue.repeat', options, 'id')
     const { keys, store, world } = this.#parts.link
     const { text, typed } = await this.#encoded(data)

@@ -54,7 +54,7 @@ export interface RepeatOption {
    * The schedule is data rather than code, such as one that a user or a script has set up. No process then needs to
    * declare it, and none restores its earlier times. A `fence` implies it, as do settings before `'0.6'`. Default false.
    */
-  readonly standalone?: boolean
+  readonly standalone?: Lenient<boolean>
 }
 
 /** A schedule created with `queue.repeat`. */

@@ -4,3 +4,11 @@
  */
 // oxlint-disable-next-line typescript/no-explicit-any -- only `any` accepts every value and still reads as an `Intended`.
 export type Lenient<_Intended> = any
+
+/** Like {@link Lenient}, for an option whose schema must still give its type: another library's value of that name. */
+export type Foreign =
+  | string
+  | number
+  | boolean
+  | null
+  | { readonly '~standard'?: never; readonly [name: string]: unknown }

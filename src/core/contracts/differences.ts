@@ -635,6 +635,12 @@ export const differences = {
       "A copy of an SDK's error may be named `Error` and lack its status. Failed jobs, tasks and messages keep no copy.",
     after: "A stored error keeps its class's name, its code, its HTTP status and its causes, as `cause`.",
   },
+  'cron-catch-up': {
+    since: '0.6',
+    blocks: ['cron'],
+    before: "While `missed: 'run-all'` catches up, `overlap` may skip recent and new occurrences.",
+    after: "While `missed: 'run-all'` catches up, recent and new occurrences queue behind the missed ones.",
+  },
   'job-crashes': {
     since: '0.6',
     blocks: ['queues'],

@@ -101,7 +101,22 @@ function actionFor({ status, isRetryable }: HttpFailure, label: string): Verdict
   return (isRetryable ?? mayPass) ? 'retry' : 'fail'
 }
 
-function showsOutage(error: unknown, depth: number): boolean {
+/** The rule before `compatibility: '0.6'`. It knows fewer names, and does not read that of the error's class. */
+export function wasOutage(error: unknown): boolean {
+  const isBusy: BusyTest = ({ name }) =>
+    /Timeout|Connection(Closed)?Error|MaxRetriesPerRequest/.test(String(name))
+  try {
+    return showsOutage(error, 0, isBusy)
+  } catch {
+    return false
+  }
+}
+
+type BusyTest = (error: Readonly<Record<string, unknown>>) => boolean
+
+const hasBusyName: BusyTest = (error) => names.busy.test(String(classNameOf(error)))
+
+function showsOutage(error: unknown, depth: number, isBusy = hasBusyName): boolean {
   if (!isLink(error) || depth > maxCauses) return false
   const { code, message, retriable, retryable, errors } = error
   return (
@@ -109,9 +124,9 @@ function showsOutage(error: unknown, depth: number): boolean {
     (retriable ?? retryable) === true ||
     networkCodes.test(`${String(code)} ${String(message)}`) ||
     lostConnection.test(String(message)) ||
-    names.busy.test(String(classNameOf(error))) ||
+    isBusy(error) ||
     busyStatuses.includes(httpFailureOf(error)?.status) ||
-    [causeOf(error), errors].flat().some((inner) => showsOutage(inner, depth + 1))
+    [causeOf(error), errors].flat().some((inner) => showsOutage(inner, depth + 1, isBusy))
   )
 }
 

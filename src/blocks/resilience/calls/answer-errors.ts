@@ -33,7 +33,9 @@ export function answerError(
   text: string,
 ): AlthingError {
   const said = ownError(text)
-  const retryAfterMs = retryAfterMsIn(headers) ?? 0
+  // A caller is waiting, so only the standard's forms count. A Unix time would use up its whole deadline.
+  const isStandard = /^\d{1,6}$|GMT$/.test(String(headers['retry-after']))
+  const retryAfterMs = (isStandard ? retryAfterMsIn(headers) : 0) ?? 0
   const details = { ...said?.details, service, status, ...(retryAfterMs > 0 ? { retryAfterMs } : {}) }
   if (said !== undefined) {
     const { code, message, retryable, outcome } = said

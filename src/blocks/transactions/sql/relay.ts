@@ -10,7 +10,7 @@ import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
-import { judgeFailure, responseError, wishFor } from '../../../core/retries/judge-failure.ts'
+import { judgeFailure, responseError, wasOutage, wishFor } from '../../../core/retries/judge-failure.ts'
 import {
   type BackoffOption,
   backoffRange,
@@ -178,7 +178,9 @@ export class Relay<Connection> {
     const { random } = table.world
     const isOutage = keeps(table.world, 'outbox-outage')
       ? isAlthingError(error) && error.retryable
-      : judgeFailure(error).isOutage
+      : keeps(table.world, 'failure-rule')
+        ? wasOutage(error)
+        : judgeFailure(error).isOutage
     const { attempts: failures, delayMs } = decideRetry(
       isOutage ? { ...this.#retry, backoff: outagePauses } : this.#retry,
       row.failures,

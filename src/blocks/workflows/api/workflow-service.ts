@@ -62,14 +62,22 @@ export abstract class WorkflowService extends Service {
     })
   }
 
+  // `typeof open<Input, Result>` must fit every overload that takes so many type arguments. These two infer theirs,
+  // and stay out of that by requiring four.
   /** Defines a durable workflow whose input is validated by `schema`, and takes its types from there and from `signals`. */
-  open<Schema extends StandardSchema, Result = unknown, Signals extends NamedSchemas | undefined = undefined>(
+  open<
+    Schema extends StandardSchema,
+    Result,
+    _Third,
+    _Fourth,
+    Signals extends NamedSchemas | undefined = undefined,
+  >(
     name: string,
     body: ((workflow: ContextWith<Signals>, input: SchemaOutput<Schema>) => Promise<Result>) | undefined,
     options: WorkflowOptions & { readonly schema: Schema; readonly signals?: Signals },
   ): WorkflowWith<SchemaInput<Schema>, Result, Signals>
   /** Defines a durable workflow whose signals are validated by `signals`, and take their types from there. */
-  open<Signals extends NamedSchemas, Input = unknown, Result = unknown>(
+  open<Signals extends NamedSchemas, Input, Result, _Fourth>(
     name: string,
     body: ((workflow: ContextWith<Signals>, input: Input) => Promise<Result>) | undefined,
     options: WorkflowOptions & { readonly signals: Signals },

@@ -215,7 +215,7 @@ export class Lifecycle {
   }
 
   /** What the end of the run changes. The record stays open, since a cancellation may overtake that commit. */
-  end(end: Pick<RunRecord, 'state' | 'result' | 'error'>): RunEnd {
+  end(end: Pick<RunRecord, 'state' | 'result' | 'error' | 'reason'>): RunEnd {
     const { error, reason } = this.#record
     const hasUnresolved = alarmingOf(this.#record, end.state).length > 0 || undefined
     const why = { error, reason: end.state === 'terminated' ? end.state : reason }

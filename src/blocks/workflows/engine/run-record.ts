@@ -175,7 +175,7 @@ export const runStates = ['running', 'compensating', 'completed', 'aborted', 'te
 export type CancelReason = 'cancelled' | 'parent-cancelled'
 
 /** Why a run rolls back, or has ended without completing. */
-export type EndReason = CancelReason | 'timed-out' | 'failed' | 'terminated'
+export type EndReason = CancelReason | 'timed-out' | 'failed' | 'terminated' | 'parent-terminated'
 
 /** One run of a workflow or transaction. Codes decide what happens to it, and texts are only for people. */
 export interface RunRecord extends Ownership {
@@ -324,6 +324,7 @@ export type RunEnd = Pick<
 
 export function runOutcome({ state, error, reason = 'failed' }: RunRecord, result = ''): Outcome {
   if (state === 'completed') return { state, result }
+  if (reason === 'parent-terminated') return { state: 'terminated', error }
   return { state: reason === 'parent-cancelled' ? 'cancelled' : reason, error }
 }
 

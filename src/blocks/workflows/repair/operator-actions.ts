@@ -134,7 +134,11 @@ export async function terminate(
     const inbox = new RunInbox(parts, path)
     await inbox.read()
     const tellsParent = await hasOpenParent(parts, record)
-    const end = new Lifecycle(new History(run), world).end({ state: 'terminated', error: reason })
+    const end = new Lifecycle(new History(run), world).end({
+      state: 'terminated',
+      error: reason,
+      reason: mail === undefined ? 'terminated' : 'parent-terminated',
+    })
     const unread = inbox.unread.filter(
       ([id, { signal = '' }]) => id !== '' || !record.takenSignals?.includes(signal),
     )

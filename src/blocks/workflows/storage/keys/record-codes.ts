@@ -31,6 +31,8 @@ export const reasonTexts = {
   'timed-out': 'its time was up',
 } as const satisfies Partial<Record<EndReason, string>>
 
+const parentTerminatedText = 'its parent was terminated'
+
 /** Older workers begin a run at any of its jobs, such as that of a signal, unless it is parked. */
 const delayedText = 'it is delayed, and a worker of Althing 0.6 or later starts it when it is due'
 
@@ -48,7 +50,8 @@ export function withCodes(record: StoredRecord): StoredRecord {
   if (isDelayed(record))
     Object.assign(record, record.parked === delayedText ? { parked: undefined } : { dueMs: undefined })
   const { state, error, cause, parked, bug, locks, steps } = record
-  if (state === 'terminated') record.reason = 'terminated'
+  if (state === 'terminated')
+    record.reason = error === parentTerminatedText ? 'parent-terminated' : 'terminated'
   // An error of the user's has a `cause`, whatever its message.
   else if (state === 'compensating' || state === 'aborted')
     record.reason = (cause === undefined && reasons.get(error ?? '')) || 'failed'
@@ -80,7 +83,8 @@ export function withoutCodes(record: StoredRecord): StoredRecord {
   if (isDelayed(record)) return { ...record, parked: delayedText }
   const { reason, culprit, parkedAt, isOverfull, bug } = record
   if ((reason ?? culprit ?? parkedAt ?? isOverfull ?? bug) === undefined) return record
-  const error = (reasonTexts as Partial<Record<string, string>>)[reason ?? ''] ?? record.error
+  const texts: Partial<Record<string, string>> = { ...reasonTexts, 'parent-terminated': parentTerminatedText }
+  const error = texts[reason ?? ''] ?? record.error
   const codes = { reason: undefined, culprit: undefined, parkedAt: undefined, isOverfull: undefined }
   return { ...record, ...codes, error, bug: bug && { ...bug, isPastWait: undefined } }
 }
