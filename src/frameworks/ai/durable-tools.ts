@@ -6,6 +6,7 @@ import { invalidArgument, isAlthingError } from '../../core/contracts/errors.ts'
 import { responseError, wishFor } from '../../core/retries/judge-failure.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
 import type { ToolApprovals } from './tool-approvals.ts'
+import { ToolInputs } from './tool-inputs.ts'
 import { nameOf, show, type ToolCall, type Turn } from './turn.ts'
 
 type Options = ToolExecutionOptions<unknown>
@@ -41,7 +42,12 @@ export function stepOf(options: Pick<Options, 'toolCallId'>): RunningStep {
 export function durableTools(turn: Turn, tools: ToolSet, approvals: ToolApprovals): ToolSet {
   const entries = Object.entries(tools).map(([toolName, tool]) => {
     if (tool.execute === undefined) return [toolName, tool]
-    const own = (tool.execute as Execute).bind(tool)
+    const inputs = workflowMark in tool ? undefined : new ToolInputs(turn, toolName, tool)
+    const own: Execute = (input, options) => {
+      inputs?.assertCurrent(input)
+      return (tool.execute as Execute)(input, options)
+    }
+    const inputSchema = inputs?.schema ?? tool.inputSchema
     const execute: Execute = async (input, options) => {
       const call = { toolName, toolCallId: options.toolCallId, input }
       await approvals.pass(call)
@@ -49,7 +55,7 @@ export function durableTools(turn: Turn, tools: ToolSet, approvals: ToolApproval
         workflowMark in tool ? await lastOf(own(input, options)) : await asStep(turn, call, own, options),
       )
     }
-    return [toolName, { ...tool, execute, needsApproval: approvals.needOf(toolName, tool) }]
+    return [toolName, { ...tool, inputSchema, execute, needsApproval: approvals.needOf(toolName, tool) }]
   })
   return Object.fromEntries(entries)
 }
@@ -64,6 +70,9 @@ function asStep({ workflow, toolSteps = {} }: Turn, call: ToolCall, execute: Exe
         if (refused !== undefined) throw refused
         return output
       } catch (error) {
+        // A workflow or job that the tool has awaited was refused for good, so another attempt gets the same answer.
+        if (isAlthingError(error, 'failed') && wishFor(newest, error.cause).reason === 'rejected')
+          throw reject(error.cause as Error)
         // A 401 or 403 would park the turn, although the model may have asked for a forbidden page.
         const isFinal = options.abortSignal?.aborted === true || wishFor(newest, error).needsRepair === true
         throw isFinal ? reject(error as Error) : error

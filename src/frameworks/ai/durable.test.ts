@@ -2,6 +2,7 @@ import { createMCPClient, type JSONRPCMessage, type MCPTransport } from '@ai-sdk
 import { generateText, isStepCount, Output, streamText, tool, ToolLoopAgent, type ToolSet } from 'ai'
 import { expect, expectTypeOf, test } from 'vitest'
 import { z } from 'zod'
+import { effort } from '../../../test/levels/level.ts'
 import type { WorkflowContext } from '../../blocks/workflows/api/workflow-context.ts'
 import { replayWorkflow } from '../../testing/workflows/index.ts'
 import { durable, type DurableOptions, inWorkflow, readAnswer, stepOf } from './index.ts'
@@ -63,7 +64,10 @@ function mailTwice(caller: keyof typeof callers, crashes: boolean): Promise<void
     // Only the person whom `onApproval` asks can answer.
     const chunks = (await live.read())?.chunks ?? []
     const shown = chunks.flatMap((chunk) => (chunk.type === 'tool-approval-request' ? chunk.approvalId : []))
-    expect(shown.sort()).toEqual(['a', 'b'])
+    expect(await Promise.all(shown.map((id) => workflows.resolveToken(id, true)))).toEqual([
+      'unknown',
+      'unknown',
+    ])
     for (const token of tokens.values()) expect(JSON.stringify(chunks)).not.toContain(token)
     expect(await workflows.resolveToken(tokens.get('b') as string, true)).toBe('accepted')
     await sleep('5s')
@@ -360,5 +364,92 @@ test('a result that is too large for the stream still ends its tool there', () =
     expect((await messageOf(live)).parts.filter((part) => 'toolCallId' in part)).toMatchObject([
       { state: 'output-available', output: { omitted: expect.stringContaining('the limit is 2097152') } },
       { state: 'output-available', output: 'owls' },
+    ])
+  }))
+
+test('after a deploy with stricter schemas, finished calls stand, and new code gets no outdated input', () =>
+  scene(
+    async ({ althing: { workflows }, live, sleep }) => {
+      const [ran, tokens]: [string[], string[]] = [[], []]
+      const rounds = [
+        [call('1', 'note', { pet: 'Rex' }), call('2', 'note', { pet: 7 })],
+        [call('3', 'pay'), call('4', 'mail', { pet: 'Rex' })],
+        [call('5', 'note', { pet: 'Rex' })],
+      ]
+      const model = modelOf((request) => {
+        const calls = rounds[roundOf(request)]
+        return calls
+          ? [...calls, finish('tool-calls')]
+          : [...text(JSON.stringify(heardIn(request))), finish()]
+      })
+      const deploy = (more: object) => {
+        const note = tool({
+          inputSchema: z.object({ pet: z.string(), ...more }),
+          execute: (_input, { toolCallId }) => (ran.push(toolCallId), 'noted'),
+        })
+        const tools = { note, mail: note, pay: toolOf(() => 'paid') }
+        const toolApproval = { pay: 'user-approval', mail: 'user-approval' } as const
+        const turn = turnOf(
+          { model, tools, toolApproval },
+          { live, onApproval: ({ token }) => tokens.push(token) },
+        )
+        return { turn, turns: workflows.open('turn', turn, { replace: true, output: () => live }) }
+      }
+      await deploy({}).turns.start(undefined, { id: '1' })
+      await sleep('1m')
+      const { turn, turns } = deploy({ species: z.string() })
+      for (const token of tokens) await workflows.resolveToken(token, true)
+      const heard: string[] = JSON.parse(await turns.result('1'))
+      expect(heard.map((each) => (each.includes('species') ? 'refused' : each)).sort()).toEqual([
+        'noted',
+        'paid',
+        'refused',
+        'refused',
+        'refused',
+      ])
+      expect(new Set(ran)).toEqual(new Set(['1']))
+      await replayWorkflow(turn, await turns.history('1'))
+    },
+    effort(false, true),
+  ))
+
+test('a turn survives more invalid calls than a run has patches', () =>
+  scene(async ({ althing: { workflows } }) => {
+    const strict = tool({ inputSchema: z.object({ n: z.string() }), execute: () => 'ran' })
+    const model = callingModel(...Array.from({ length: 110 }, (_, n) => call(`${n}`, 'strict', { n })))
+    const turn = async (workflow: WorkflowContext) => {
+      const heard = await turnOf({ model, tools: { strict } })(workflow)
+      await workflow.sleep('replay', '1h')
+      return [heard.match(/expected string/g)?.length, workflow.patched('own')]
+    }
+    expect(await workflows.open('turn', turn).run(undefined)).toEqual([110, true])
+  }))
+
+test('two approvals of calls with one id keep their own answers', () =>
+  scene(async ({ althing: { workflows }, live }) => {
+    let asked = 0
+    const model = modelOf((request) =>
+      roundOf(request) < 2 ? [call('0', 'pay'), finish('tool-calls')] : [finish()],
+    )
+    const turn = turnOf(
+      { model, tools: { pay: toolOf(() => 'paid') }, toolApproval: { pay: 'user-approval' } },
+      { live, onApproval: ({ token }) => workflows.resolveToken(token, ++asked === 1) },
+    )
+    await workflows.open('turn', turn, { output: () => live }).run(undefined)
+    expect(outline(await messageOf(live))).toEqual(['0 output-available', '0 output-denied'])
+  }))
+
+test('a tool whose workflow was refused for good runs once, and the model gets the reason', () =>
+  scene(async ({ althing: { workflows } }) => {
+    let tries = 0
+    const declined = Object.assign(new Error('account closed'), { status: 402 })
+    const payouts = workflows.open('payout', (workflow) =>
+      workflow.step('pay', () => Promise.reject(declined)),
+    )
+    const pay = toolOf(() => payouts.run(++tries, { id: 'claim' }))
+    const turn = turnOf({ model: callingModel(call('1', 'pay')), tools: { pay } })
+    expect([await workflows.open('turn', turn).run(undefined), tries]).toEqual([
+      '["Error: account closed"]',
+      1,
     ])
   }))

@@ -1,6 +1,7 @@
 // The SDK ends its loop when a call needs a person's approval, and awaits the policies of parallel calls one by one.
 // So the SDK is told to go ahead, and each call waits for its token just before it runs.
 import type { ToolApprovalConfiguration, ToolApprovalStatus, ToolSet, UIMessageChunk } from 'ai'
+import { digestOf } from '../../core/block/digest.ts'
 import { withEffect } from '../../core/block/step-origin.ts'
 import { ifError, invalidArgument } from '../../core/contracts/errors.ts'
 import type { ApprovalAnswer } from './durable-options.ts'
@@ -54,8 +55,8 @@ export class ToolApprovals {
     const { token, expiresAtMs, wait } = await workflow.createToken<unknown>(`approval of ${name}`, {
       timeout: approvalTimeout,
     })
-    // The reader of the stream need not be the person whom `onApproval` asks.
-    const approvalId = onApproval === undefined ? token : toolCallId
+    // The reader of the stream need not be the person whom `onApproval` asks. Some models reuse a call's id.
+    const approvalId = onApproval === undefined ? token : digestOf(token)
     await show(this.#turn, `request for ${name}`, [
       { type: 'tool-approval-request', approvalId, toolCallId, reason },
     ])
