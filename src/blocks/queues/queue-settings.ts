@@ -63,7 +63,7 @@ export interface QueueSettings extends QueueLimits {
   readonly results: {
     readonly forMs: number
     readonly most: number
-    readonly data?: Lenient<boolean> | undefined
+    readonly data?: boolean | undefined
   }
 }
 

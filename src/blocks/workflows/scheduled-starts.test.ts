@@ -252,11 +252,11 @@ describe('a schedule', () => {
       }),
   )
 
-  test('gives an occurrence the same keys after a deploy and a restore, but not in another store', async () => {
+  test('gives a run and its children the same keys after a deploy and a restore, but not in another store', async () => {
     const schedule = { cron: '* * * * *', missed: 'run-all' } as const
     const key = new QueueKeys('transactions/rent').of('repeats', 'lease')
     let backup: Uint8Array | undefined
-    const charges: [id: string, key: string][] = []
+    const charges: [id: string, ...keys: string[]][] = []
     for (const [seed, store] of ['original', 'restored', 'other'].entries())
       await simulate(async (app) => {
         if (store === 'restored')
@@ -267,15 +267,19 @@ describe('a schedule', () => {
         backup ??= (await app.store.range({ key })).kvs[0]?.value
         await rent.repeat('lease', null, schedule)
         await sleep(app.world, ((await rent.repeats())[0]?.nextAtMs as number) - app.world.clock.wallMs())
-        service.open('rent', (workflow) =>
-          workflow.step('charge', (step) => charges.push([workflow.id, step.key])),
-        )
+        const charge = (workflow: WorkflowContext) => workflow.step('charge', (step) => step.key)
+        const child = service.open('child', charge)
+        service.open('rent', async (workflow) => {
+          const keys = [await charge(workflow)]
+          for (const id of ['ada', 'bob']) keys.push(await workflow.child(id, child, null, { id }))
+          await workflow.step('note', () => charges.push([workflow.id, ...keys]))
+        })
         await sleep(app.world, 5_000)
       }, seed + 1)
     const [original, restored, other] = charges
     expect(restored).toEqual(original)
     expect(other?.[0]).toBe(original?.[0])
-    expect(other?.[1]).not.toBe(original?.[1])
+    expect(new Set(charges.flatMap(([, ...keys]) => keys)).size).toBe(6)
   })
 
   test('is replaced by its id, and its runs take turns and report their ends', () =>

@@ -635,6 +635,12 @@ export const differences = {
       "A copy of an SDK's error may be named `Error` and lack its status. Failed jobs, tasks and messages keep no copy.",
     after: "A stored error keeps its class's name, its code, its HTTP status and its causes, as `cause`.",
   },
+  'stopped-steps': {
+    since: '0.6',
+    blocks: ['workflows'],
+    before: 'If a run is stopped during a step that has no compensation, only its status lists that step.',
+    after: 'A run that is stopped during a step logs a warning, and a search for `unresolved` finds it.',
+  },
   'cron-catch-up': {
     since: '0.6',
     blocks: ['cron'],

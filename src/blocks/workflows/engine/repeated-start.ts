@@ -18,6 +18,7 @@ export async function storeRepeatedStart(
     ...newTurn(world, each.turn?.key),
     // `workflow.now()` starts here, so a late run knows its period.
     run: { number: 1, atMs: Number(id.slice(id.lastIndexOf('@') + 1)) },
+    isScheduled: true as const,
     nonce: digestOf([each.nonce, id]).slice(0, each.nonce.length),
   }
   await storeStagedStart(parts, { path: pathOf(name, id), record })

@@ -187,6 +187,8 @@ export interface RunRecord extends Ownership {
    * give the compensations different keys.
    */
   stepNonce?: string
+  /** A schedule started it or its ancestor. Its children's nonces then derive from its own. */
+  readonly isScheduled?: true
   /** The input, as JSON text. */
   input: string
   /** The start time, in Unix milliseconds. */

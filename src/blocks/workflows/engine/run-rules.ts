@@ -28,6 +28,7 @@ function resolve(setting: { readonly compatibility: Compatibility }) {
     sparesRaceLosers: !keeps(setting, 'race-losers'),
     hasOwnTurns: !keeps(setting, 'helper-errors'),
     probesWaits: !keeps(setting, 'abandoned-waits'),
+    reportsStoppedSteps: !keeps(setting, 'stopped-steps'),
     joinsChildren: !keeps(setting, 'child-joins'),
   }
 }

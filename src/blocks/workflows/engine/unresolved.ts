@@ -1,6 +1,7 @@
 // The effects that an ended workflow has neither used nor undone.
 import type { World } from '../../../core/contracts/world.ts'
 import { hasEnded, isCommit, type RunRecord, type StepRecord, type UnresolvedEffect } from './run-record.ts'
+import { rulesOf } from './run-rules.ts'
 import { logFieldsOf } from './run-word.ts'
 
 const carriedMax = 100
@@ -27,12 +28,17 @@ export function unresolvedOf(record: RunRecord): UnresolvedEffect[] {
   return listOf(record, hasEnded(record) ? record.steps : [], record.state)
 }
 
-/** The part that deserves a warning if the run ends in this state: effects that the user has declared to need undoing, and tools left in doubt. */
+/** The part that deserves a warning if the run ends in this state: effects that the user has declared to need undoing, and calls left in doubt. */
 export function alarmingOf(record: RunRecord, state: RunRecord['state']): UnresolvedEffect[] {
   const isDetached = (step: StepRecord): boolean =>
     step.kind === 'child' && step.state === 'open' && state === 'completed'
+  // A failed run is reported as such. A stopped one looks as intended, although its last request may have got through.
+  const isStopped =
+    (state === 'terminated' || record.reason !== 'failed') && rulesOf(record).reportsStoppedSteps
   const isInDoubt = (step: StepRecord): boolean =>
-    step.effect === 'external' && step.state !== 'done' && state !== 'completed'
+    (step.effect === 'external' || (isStopped && step.kind === 'step')) &&
+    step.state !== 'done' &&
+    state !== 'completed'
   const steps = record.steps.filter(
     (step) => (step.undo !== undefined && !isDetached(step)) || isInDoubt(step),
   )
