@@ -54,6 +54,11 @@ export interface Turn {
 /** Bound on what is done for a caller who has left already. The leases end by themselves. */
 const cleanupTimeoutMs = 1_000
 const watchRetryMs = 100
+/**
+ * While this many callers are entering a semaphore's line, the next one only writes, and shares a read of the whole
+ * line. Reading for each would hold up the releases behind them. `max` bounds the work of going through that line.
+ */
+const burst = { min: 4, max: 256 }
 
 /**
  * The waiting lines of locks and semaphores: first come, first served, by the order of the create revisions. Each party watches only what keeps it
@@ -67,6 +72,8 @@ export class LockQueue {
   readonly #options: LockQueueOptions
   readonly #ids: ArrivalIds
   readonly #reads: LineReads
+  /** The number of callers that are entering each semaphore's line. */
+  readonly #entering = new Map<ByteString, number>()
 
   constructor(options: LockQueueOptions) {
     this.#options = options
@@ -137,10 +144,25 @@ export class LockQueue {
   }
 
   async #enqueue(request: TurnRequest, lease: KeptLease): Promise<readonly Place[]> {
+    const [line] = request.lines
+    if (line?.areManyServed !== true) return await this.#enter(request, lease, false)
+    const { key } = line.span
+    const others = this.#entering.get(key) ?? 0
+    this.#entering.set(key, others + 1)
+    try {
+      return await this.#enter(request, lease, others >= burst.min && others < burst.max)
+    } finally {
+      const left = (this.#entering.get(key) as number) - 1
+      if (left > 0) this.#entering.set(key, left)
+      else this.#entering.delete(key)
+    }
+  }
+
+  async #enter(request: TurnRequest, lease: KeptLease, isInBurst: boolean): Promise<readonly Place[]> {
     const { store } = this.#options
     const value = encodeLockEntry(request.entry)
     const keys = request.lines.map((line) => line.keyOf(this.#ids.next()))
-    const reads = request.lines.map(entryReads)
+    const reads = request.lines.map((line) => (isInBurst ? [] : entryReads(line)))
     const reply = await store.txn({
       compare: keys.map((key) => ({ target: 'createRevision', key, op: '=', value: 0 })),
       then: [
@@ -152,9 +174,12 @@ export class LockQueue {
       throw refusal('internal', 'the randomly generated key for this lock request already exists; try again')
     }
     let at = 0
-    const entering = request.lines.map((line, i) => {
+    const entering = request.lines.map(async (line, i) => {
       const found = reply.replies.slice(at, (at += reads[i]?.length ?? 0))
-      return Place.enter(store, line, { key: keys[i] as ByteString, token: reply.revision }, found)
+      const fence = { key: keys[i] as ByteString, token: reply.revision }
+      return isInBurst
+        ? await Place.enterUnread(store, line, fence, await this.#reads.together(line))
+        : await Place.enter(store, line, fence, found)
     })
     const places = await Promise.all(entering)
     for (const { lastName } of places) if (lastName !== undefined) this.#ids.saw(lastName)

@@ -68,6 +68,16 @@ export class Place {
     return place
   }
 
+  /** Enters a line of one span without {@link entryReads}. `shared` was read after the own key was put. */
+  static async enterUnread(store: Store, line: Line, fence: Fence, shared?: WholeLine): Promise<Place> {
+    const whole = shared ?? (await readWholeRange(store, line.span))
+    const kvs = whole.kvs.filter(({ createRevision }) => createRevision < fence.token).toReversed()
+    const place = new Place(store, line, fence, [{ op: 'range', kvs, count: kvs.length, more: false }])
+    line.admit?.((await place.#readAll(whole)).view)
+    await place.look(whole)
+    return place
+  }
+
   private constructor(store: Store, line: Line, fence: Fence, found: readonly Found[]) {
     const last = line.ahead.map((_, i) => found[i]?.kvs[0]?.key)
     this.line = line

@@ -54,6 +54,30 @@ test('200 callers keep the 25 permits of a semaphore at work, for a few round tr
     expect(app.trips).toBeLessThanOrEqual(4 * 200)
   }))
 
+test('callers that arrive together share a read of the line, and still meet its limit', () =>
+  simulate(async ({ store, ...app }) => {
+    let keysRead = 0
+    const txn: Store['txn'] = async (request, options) => {
+      const reply = await store.txn(request, options)
+      for (const each of reply.replies) if (each.op === 'range') keysRead += each.kvs.length
+      return reply
+    }
+    const semaphores = new SemaphoreService({ ...app, store: overriding(store, { txn }) })
+    const outcomes: unknown[] = []
+    const leaving = new AbortController()
+    const callers = Array.from({ length: 200 }, (_, i) =>
+      semaphores.acquire('uploads', { limit: i === 150 ? 200 : 25, signal: leaving.signal }).then(
+        () => outcomes.push('held'),
+        ({ code }) => outcomes.push(code),
+      ),
+    )
+    await sleep(app.world, 2_000)
+    expect(outcomes.toSorted()).toEqual(['conflict', ...Array.from({ length: 25 }, () => 'held')])
+    expect(keysRead).toBeLessThan(200)
+    leaving.abort()
+    await Promise.all(callers)
+  }))
+
 test.each([1, 2, 3])('requests of all sizes are served, and stay within the limit (seed %i)', (seed) =>
   simulate(async (app) => {
     const random = new SeededRandom(seed)

@@ -57,10 +57,8 @@ export function semaphoreState(kvs: readonly KeyValue[]): SemaphoreState {
   let permits = permitsOf(line.filter(isMarked))
   const parties = line.map((party) => {
     if (!isMarked(party)) permits += party.entry.permits
-    return {
-      ...party,
-      holds: isMarked(party) || (limit !== undefined && permits <= limit),
-    }
+    const holds = isMarked(party) || (limit !== undefined && permits <= limit)
+    return { kv: party.kv, entry: party.entry, holds }
   })
   return { parties, set, limit }
 }
@@ -95,11 +93,12 @@ export function semaphoreLine(name: string, permits: number, stated: number | un
       throw limitsConflict(what, name, stated, theirs)
     },
     standing: (view, own) => {
-      const limit = stateOf(view).set?.limit ?? stated
+      const state = stateOf(view)
+      const limit = state.set?.limit ?? stated
       if (limit === undefined) throw noLimit(what, name)
       if (permits > limit)
         throw invalidArgument('permits', permits, `from 1 to ${limit}, the limit of ${what}`)
-      return standingAt(view, own, permits, limit, name)
+      return standingAt(view, state, own, permits, limit, name)
     },
   }
 }
@@ -111,12 +110,12 @@ export function stateOf({ before, later = [], setting }: LineView): SemaphoreSta
 /** Undefined when what was read does not tell: not whether anybody before waits, or not who holds beside the own permits. */
 function standingAt(
   view: LineView,
+  state: SemaphoreState,
   own: Fence,
   permits: number,
   limit: number,
   name: string,
 ): Standing | undefined {
-  const state = stateOf(view)
   const before = state.parties.filter(({ kv }) => kv.createRevision < own.token)
   const compare = writtenAt(limitKey(name), state.set?.modRevision ?? 0)
   let taken = 0
