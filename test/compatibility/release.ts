@@ -34,6 +34,8 @@ export async function loadRelease(checkout: string) {
     isAtLeast: (other = version) => version.localeCompare(other, 'en', { numeric: true }) >= 0,
     command: join(checkout, bin.althing),
     main: await load<typeof import('althing')>('.'),
+    /** Releases before 0.6 lack it. */
+    loadAi: () => load<typeof import('althing/ai')>('./ai'),
     bullmq: await load<typeof import('althing/bullmq')>('./bullmq'),
     coordination: await load<typeof import('althing/coordination')>('./coordination'),
     engines: await load<typeof import('althing/engines')>('./engines'),

@@ -10,6 +10,7 @@ import type { Scenario } from './scenario.ts'
 import { overduePeriods, scheduledStarts } from './scheduled-starts.ts'
 import * as sessions from './sessions.ts'
 import * as state from './state.ts'
+import { pausedCatchUp, stoppedTool } from './stopped-work.ts'
 import { tokensAndTurns } from './tokens.ts'
 import * as topics from './topics.ts'
 import * as transactions from './transactions.ts'
@@ -40,5 +41,7 @@ export const scenarios: Scenarios = {
   ownedWork,
   scheduledStarts,
   overduePeriods,
+  pausedCatchUp,
+  stoppedTool,
   tokensAndTurns,
 }
