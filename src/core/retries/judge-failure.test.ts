@@ -24,6 +24,7 @@ test.each([
   ['an exit status', { status: 1 }, 'retry'],
   ['a timeout of Althing', new AlthingError('timeout', 'late', { retryable: false }), 'retry'],
   ['the failure of an awaited job', new AlthingError('failed', 'no', { cause: { status: 401 } }), 'retry'],
+  ['the refusal of an awaited job', new AlthingError('failed', 'no', { cause: { status: 400 } }), 'fail'],
   ["a service's 404", refusal('not-found', 'no', { service: 'users', status: 404 }), 'fail'],
   ["a service's 409", refusal('conflict', 'no', { service: 'users', status: 409 }), 'retry'],
   [

@@ -38,15 +38,27 @@ const lostConnection =
 
 /** Judges what user code threw, or the response that it returned. An unknown error is retried. Never throws, even if a getter does. */
 export function judgeFailure(failure: unknown): Verdict {
+  return judgeFrom(failure, 0)
+}
+
+function judgeFrom(failure: unknown, firstDepth: number): Verdict {
   try {
     const isOutage = showsOutage(failure, 0)
-    for (let link = failure, depth = 0; isLink(link) && depth <= maxCauses; link = causeOf(link), depth++) {
+    for (
+      let link = failure, depth = firstDepth;
+      isLink(link) && depth <= maxCauses;
+      link = causeOf(link), depth++
+    ) {
       const http = httpFailureOf(link)
       const label = `${String(classNameOf(link))} ${String(link['code'])}`
       if (names.repair.test(label)) return { ...http, action: 'repair', isOutage }
       if (http !== undefined) return { ...http, action: actionFor(http, label), isOutage }
       // Its cause ended other work, such as a job that this code has awaited.
-      if (isAlthingError(link)) break
+      if (isAlthingError(link)) {
+        // If that work was refused for good, another attempt gets the same answer.
+        const isRefused = link.code === 'failed' && judgeFrom(link.cause, depth + 1).action === 'fail'
+        return { action: isRefused ? 'fail' : 'retry', isOutage }
+      }
     }
     return { action: 'retry', isOutage }
   } catch {

@@ -70,9 +70,6 @@ function asStep({ workflow, toolSteps = {} }: Turn, call: ToolCall, execute: Exe
         if (refused !== undefined) throw refused
         return output
       } catch (error) {
-        // A workflow or job that the tool has awaited was refused for good, so another attempt gets the same answer.
-        if (isAlthingError(error, 'failed') && wishFor(newest, error.cause).reason === 'rejected')
-          throw reject(error.cause as Error)
         // A 401 or 403 would park the turn, although the model may have asked for a forbidden page.
         const isFinal = options.abortSignal?.aborted === true || wishFor(newest, error).needsRepair === true
         throw isFinal ? reject(error as Error) : error
@@ -97,7 +94,8 @@ async function shown(turn: Turn, call: ToolCall, run: () => Promise<unknown>): P
   const tell = (chunk: UIMessageChunk): Promise<void> => show(turn, nameOf(call), [chunk])
   const output = await run().catch(async (thrown: unknown) => {
     // The model gets the tool's own error, as it does without Althing.
-    const error = (isAlthingError(thrown, 'failed') && thrown.cause) || thrown
+    let error = thrown
+    while (isAlthingError(error, 'failed') && error.cause) error = error.cause
     await tell({ type: 'tool-output-error', toolCallId, errorText: String(error) })
     throw error
   })
