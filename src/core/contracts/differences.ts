@@ -639,7 +639,8 @@ export const differences = {
     since: '0.6',
     blocks: ['workflows'],
     before: 'If a run is stopped during a step that has no compensation, only its status lists that step.',
-    after: 'A run that is stopped during a step logs a warning, and a search for `unresolved` finds it.',
+    after:
+      'A run that is stopped during or between steps logs a warning, and a search for `unresolved` finds it.',
   },
   'cron-catch-up': {
     since: '0.6',

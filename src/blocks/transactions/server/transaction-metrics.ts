@@ -27,7 +27,10 @@ async function examine(search: RunSearch, scrape: Scrape): Promise<Finding[]> {
     ...[...(await countFailed(search, { timeoutMs }))].map(([name, { exhausted, rejected }]) =>
       // Declined cards and the like are part of a healthy application.
       exhausted === 0
-        ? ok('parked-workflows', `the code of '${name}' has rejected at least ${counted(rejected, 'run')}`)
+        ? ok(
+            'parked-workflows',
+            `'${name}' has at least ${counted(rejected, 'failed run')} that its code or a final HTTP error rejected`,
+          )
         : stuck(
             'parked-workflows',
             `${name} (failed)`,

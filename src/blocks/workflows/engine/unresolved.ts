@@ -35,14 +35,21 @@ export function alarmingOf(record: RunRecord, state: RunRecord['state']): Unreso
   // A failed run is reported as such. A stopped one looks as intended, although its last request may have got through.
   const isStopped =
     (state === 'terminated' || record.reason !== 'failed') && rulesOf(record).reportsStoppedSteps
+  const last = isStopped ? lastStepIfBusy(record) : undefined
   const isInDoubt = (step: StepRecord): boolean =>
     (step.effect === 'external' || (isStopped && step.kind === 'step')) &&
-    step.state !== 'done' &&
+    (step.state !== 'done' || step === last) &&
     state !== 'completed'
   const steps = record.steps.filter(
     (step) => (step.undo !== undefined && !isDetached(step)) || isInDoubt(step),
   )
   return listOf(record, steps, state).slice(-carriedMax)
+}
+
+/** Of a run that was not waiting. Even if this step has succeeded, nothing has used its result, for example to book it. */
+function lastStepIfBusy({ steps }: RunRecord): StepRecord | undefined {
+  if (steps.some(({ kind, state }) => kind !== 'step' && state === 'open')) return undefined
+  return steps.findLast(({ kind, attempts }) => kind !== 'step' || attempts > 0)
 }
 
 export function warnOfUnresolved(world: World, path: string, effects: readonly UnresolvedEffect[]): void {
