@@ -1,5 +1,5 @@
 // `althing init --template agents` from the packed package, and that service under deploys and crashes.
-import { readFileSync } from 'node:fs'
+import { copyFileSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, inject, onTestFailed, onTestFinished, test } from 'vitest'
@@ -55,6 +55,18 @@ const npm = (...args: readonly string[]) =>
 
 test('the agents template compiles and passes its own tests', async () => {
   expect(await npm('test')).toMatch(/pass 7\b/)
+})
+
+test('an agent goes on after an operator has cancelled, terminated or restarted its turn', {
+  tags: 'long',
+}, async () => {
+  const script = join(folder, 'operator-actions.mjs')
+  copyFileSync(join(packageFolder, 'test/installed/agents/operator-actions.mjs'), script)
+  expect(JSON.parse(await run(folder, process.execPath, script))).toEqual([
+    ['cancelled', 'hi'],
+    ['terminated', 'hi'],
+    ['hi'],
+  ])
 })
 
 /** Every call gets different text. The last word waits for `release`, so that a fault hits all turns mid-answer. */
