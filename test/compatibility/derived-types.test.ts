@@ -83,6 +83,8 @@ test('an option that 0.5 ignored without a setting stays ignored', async () => {
   const shared = { every: '1h', standalone: 'yes' }
   const database = { ttl: 1_000, schema: 'public' }
   expect(await althing.caches.open<number>('users', database).getOrLoad('a', () => 2)).toBe(2)
+  const described: { ttl: number; schema: Intl.CollatorOptions } = { ttl: 1_000, schema: {} }
+  expect(await althing.caches.open<number>('teams', described).getOrLoad('a', () => 3)).toBe(3)
   const queue = althing.queues.open('mail', { results: { data: true } })
   await queue.repeat('hourly', 1, shared)
   queue.process(() => 'sent')

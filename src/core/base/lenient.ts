@@ -12,3 +12,5 @@ export type Foreign =
   | boolean
   | null
   | { readonly '~standard'?: never; readonly [name: string]: unknown }
+  // An interface has no index signature.
+  | (object & { readonly '~standard'?: never })
