@@ -20,6 +20,8 @@ export interface Line {
   readonly areManyServed: boolean
   /** The last so many of those before one tell that it must wait, and for whom. */
   readonly nearest: number
+  /** The number of holders that a semaphore is expected to have room for. */
+  readonly room?: number
   /** A key that is no party's, and is read with the line. */
   readonly setting?: ByteString
   /** The key under which a new party stands. */

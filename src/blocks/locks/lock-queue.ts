@@ -55,10 +55,10 @@ export interface Turn {
 const cleanupTimeoutMs = 1_000
 const watchRetryMs = 100
 /**
- * While this many callers are entering a semaphore's line, the next one only writes, and shares a read of the whole
- * line. Reading for each would hold up the releases behind them. `max` bounds the work of going through that line.
+ * While more callers are entering a semaphore than it has room for, the next ones only write, and share a read of the
+ * whole line. Reading for each would hold up the releases behind them. This bounds the work of going through that line.
  */
-const burst = { min: 4, max: 256 }
+const maxBurst = 256
 
 /**
  * The waiting lines of locks and semaphores: first come, first served, by the order of the create revisions. Each party watches only what keeps it
@@ -120,8 +120,9 @@ export class LockQueue {
     const [first] = places
     if (first === undefined) throw invalidArgument('lines', [], 'at least one lock to wait for')
     const isFree = places.every(({ standing }) => standing.waitsFor === undefined)
-    if (!isFree) limit.endWith(lease.lost, ({ reason }) => placeLost(whatOf(request), reason))
-    const entry = isFree ? request.entry : await this.#waitInLines(request, places, limit)
+    const free = isFree ? await this.#takeFree(request.entry, places) : undefined
+    if (free === undefined) limit.endWith(lease.lost, ({ reason }) => placeLost(whatOf(request), reason))
+    const entry = free ?? (await this.#waitInLines(request, places, limit))
     // The grant of the turn says nothing about the own lease, which may have run out meanwhile.
     if (!lease.isValid) throw placeLost(whatOf(request), lease.lost.reason)
     return {
@@ -130,6 +131,17 @@ export class LockQueue {
       standing: first.standing,
       asOf: first.revision,
     }
+  }
+
+  /**
+   * A turn that only a later read has shown must be written: another waiter may have seen this one waiting, and sleeps
+   * until its key changes. `undefined` if the limit has changed since.
+   */
+  async #takeFree(entry: LockEntry, places: readonly Place[]): Promise<LockEntry | undefined> {
+    if (places.every(({ line, revision, fence }) => !line.areManyServed || revision === fence.token))
+      return entry
+    const held = { ...entry, heldSinceMs: this.#options.world.clock.wallMs() }
+    return (await this.#confirm(held, places)) ? held : undefined
   }
 
   #hold(line: Line, fence: Fence, lease: KeptLease, sharesLease: boolean): ExclusiveHold {
@@ -145,12 +157,12 @@ export class LockQueue {
 
   async #enqueue(request: TurnRequest, lease: KeptLease): Promise<readonly Place[]> {
     const [line] = request.lines
-    if (line?.areManyServed !== true) return await this.#enter(request, lease, false)
+    if (line?.room === undefined) return await this.#enter(request, lease, false)
     const { key } = line.span
     const others = this.#entering.get(key) ?? 0
     this.#entering.set(key, others + 1)
     try {
-      return await this.#enter(request, lease, others >= burst.min && others < burst.max)
+      return await this.#enter(request, lease, others > line.room && others < maxBurst)
     } finally {
       const left = (this.#entering.get(key) as number) - 1
       if (left > 0) this.#entering.set(key, left)

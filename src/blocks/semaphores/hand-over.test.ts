@@ -73,9 +73,34 @@ test('callers that arrive together share a read of the line, and still meet its 
     )
     await sleep(app.world, 2_000)
     expect(outcomes.toSorted()).toEqual(['conflict', ...Array.from({ length: 25 }, () => 'held')])
-    expect(keysRead).toBeLessThan(200)
+    // Without sharing, most callers read 50 keys.
+    expect(keysRead).toBeLessThan(5 * 200)
     leaving.abort()
     await Promise.all(callers)
+  }))
+
+test('a waiter wakes although those before it got their permits while they were still reading', () =>
+  simulate(async (app) => {
+    const range: Store['range'] = async (request, options) => {
+      await sleep(app.world, 500)
+      return await app.store.range(request, options)
+    }
+    const slow = new SemaphoreService({ ...app, store: overriding(app.store, { range }) })
+    const near = new SemaphoreService(app)
+    const all = await near.acquire('pool', { limit: 8, permits: 8 })
+    const leaving = new AbortController()
+    const early = Promise.allSettled(
+      Array.from({ length: 12 }, () => slow.acquire('pool', { limit: 8, signal: leaving.signal })),
+    )
+    const late = Array.from({ length: 8 }, () => slow.acquire('pool', { limit: 8 }))
+    await sleep(app.world, 100)
+    const last = near.acquire('pool', { limit: 8, waitTimeout: '5s' })
+    await sleep(app.world, 100)
+    leaving.abort()
+    await early
+    await all.release()
+    await (await Promise.all(late)).at(-1)?.release()
+    expect((await last).isHeld).toBe(true)
   }))
 
 test.each([1, 2, 3])('requests of all sizes are served, and stay within the limit (seed %i)', (seed) =>

@@ -84,6 +84,7 @@ export function semaphoreLine(name: string, permits: number, stated: number | un
     areManyServed: true,
     // Enough to prove that the party a front's length ahead still waits.
     nearest: expected + frontLength(expected),
+    room: expected,
     setting: limitKey(name),
     keyOf: (id) => span.key + id,
     admit: (view) => {
