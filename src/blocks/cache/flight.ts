@@ -88,7 +88,10 @@ export class Flight<Value> {
   #isOutdated = false
   /** Its value is not for the local level either. */
   #isDoubtful = false
-  #changed = createDeferred<void>()
+  /** Since the last look began. */
+  #hasChanged = false
+  /** Only a flight that waits for another's load has it. */
+  #changed: Deferred<void> | undefined
   #changedAt = 0
   /** The same, since the last look began. */
   #changedInLookAt = 0
@@ -143,7 +146,8 @@ export class Flight<Value> {
     this.#changedAt = Math.max(this.#changedAt, revision)
     this.#changedInLookAt = Math.max(this.#changedInLookAt, revision)
     if (this.#loading !== undefined) this.#isOutdated = true
-    this.#changed.resolve()
+    this.#hasChanged = true
+    this.#changed?.resolve()
   }
 
   /** The entry may be changed at any moment. */
@@ -177,7 +181,7 @@ export class Flight<Value> {
       while (this.#nowMs() < endMs) {
         const [asOfMs, epoch] = [this.#nowMs(), feed.epoch]
         const timeoutMs = Math.ceil(endMs - asOfMs)
-        this.#changed = createDeferred()
+        this.#hasChanged = false
         this.#changedInLookAt = 0
         const reading: KeyClaim | Reading<Value> = canClaim
           ? await this.#claim(former?.revision ?? 0, timeoutMs)
@@ -241,7 +245,7 @@ export class Flight<Value> {
     return new Promise((resolve, reject) => {
       this.#ending.listen(reject)
       const { shared, wait } = this.#parts
-      wait.for(shared.read(this.#request.key, { timeoutMs })).then(resolve, reject)
+      wait.settle(shared.read(this.#request.key, { timeoutMs }), resolve, reject)
     })
   }
 
@@ -274,6 +278,8 @@ export class Flight<Value> {
 
   async #nextChange(withinMs: number): Promise<void> {
     const { signal } = this.#ending
+    this.#changed = createDeferred()
+    if (this.#hasChanged) this.#changed.resolve()
     await settledWithin(this.#parts.world, untilAborted(this.#changed.promise, signal), withinMs)
     if (signal.aborted) throw signal.reason
   }

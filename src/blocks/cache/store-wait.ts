@@ -27,20 +27,34 @@ export class StoreWait {
 
   /** Settles like `call`, or rejects with `unavailable`. The call then goes on by itself. */
   for<T>(call: Promise<T>, isRead = true): Promise<T> {
-    const health = this.#health
-    if (health === undefined) return call
-    return new Promise((resolve, reject) => {
-      const giveUp = (): void => reject(awayError())
-      const stop = health.follow(() => this.isAway && giveUp())
-      const { clock, timers } = this.#world
-      const isBrief = isRead && clock.monotonicMs() - this.#feed.brokeAtMs < broken.forMs
-      const timer = isBrief ? timers.after(broken.waitMs, giveUp) : undefined
-      if (this.isAway) giveUp()
-      void call.then(resolve, reject).then(() => {
-        stop()
-        timer?.cancel()
-      })
-    })
+    if (this.#health === undefined) return call
+    return new Promise((resolve, reject) => this.settle(call, resolve, reject, isRead))
+  }
+
+  /** The same for a caller that has its own promise. Every read passes here, so it makes no other. */
+  settle<T>(
+    call: Promise<T>,
+    resolve: (value: T) => void,
+    reject: (error: unknown) => void,
+    isRead = true,
+  ): void {
+    if (this.#health === undefined) return void call.then(resolve, reject)
+    const giveUp = (): void => reject(awayError())
+    const stop = this.#health.follow(() => this.isAway && giveUp())
+    const { clock, timers } = this.#world
+    const { brokeAtMs } = this.#feed
+    const isBrief = isRead && brokeAtMs > -Infinity && clock.monotonicMs() - brokeAtMs < broken.forMs
+    const timer = isBrief ? timers.after(broken.waitMs, giveUp) : undefined
+    if (this.isAway) giveUp()
+    const end = <Outcome>(pass: (outcome: Outcome) => void, outcome: Outcome): void => {
+      stop()
+      timer?.cancel()
+      pass(outcome)
+    }
+    call.then(
+      (value) => end(resolve, value),
+      (error: unknown) => end(reject, error),
+    )
   }
 
   /** The same, but the change is cancelled: otherwise it could overtake a later one. */

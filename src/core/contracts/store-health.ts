@@ -1,7 +1,7 @@
 // One client's view of its store, which every block asks (docs/decisions/0191-one-view-of-the-stores-health.md).
 // The engine reports each call and each answer. When answers stay away, one probe looks for the server.
 import { detached } from '../base/async-context.ts'
-import { TransientSet } from '../base/transient.ts'
+import { SlotTable } from '../base/slot-table.ts'
 import { muteOutage } from './background-failure.ts'
 import { AlthingError, isAlthingError } from './errors.ts'
 import type { CallOptions, Store } from './store.ts'
@@ -61,8 +61,12 @@ interface Silence {
   readonly probe: (options: CallOptions) => Promise<unknown>
   readonly probeAfterMs: number
   ms: number
-  /** Set while an answer is due. */
+  /** Set while an answer is due: the start of the current tick. */
+  fromMs?: number | undefined
+  /** It outlasts an answer, so that a busy client needs no timer for each call. */
   timer?: Timer | undefined
+  /** The timer was set for an earlier silence. */
+  isTimerEarly?: boolean
   isProbing?: boolean
   lastError?: (() => AlthingError | undefined) | undefined
   cause?: AlthingError | undefined
@@ -76,7 +80,7 @@ export class StoreHealth implements HealthView {
   readonly #timeoutMs: number
   readonly #any: Silence
   readonly #writes: Silence
-  readonly #listeners = new TransientSet<(state: StoreState) => void>()
+  readonly #listeners = new SlotTable<(state: StoreState) => void>()
   readonly #loggers: readonly World['logger'][]
   #outageSinceMs: number | undefined
   #isClosed = false
@@ -99,8 +103,8 @@ export class StoreHealth implements HealthView {
   }
 
   follow(listener: (state: StoreState) => void): () => void {
-    this.#listeners.add(listener)
-    return () => void this.#listeners.delete(listener)
+    const id = this.#listeners.add(listener)
+    return () => void this.#listeners.take(id)
   }
 
   /** A call whose own timeout is longer than the client's has asked to wait, and is not refused. */
@@ -136,8 +140,10 @@ export class StoreHealth implements HealthView {
 
   close(): void {
     this.#isClosed = true
-    endSilence(this.#any)
-    endSilence(this.#writes)
+    for (const silence of [this.#any, this.#writes]) {
+      endSilence(silence)
+      silence.timer?.cancel()
+    }
     // Later calls must fail with `closed`.
     this.state = 'up'
     for (const logger of this.#loggers) muteOutage(logger, this, false)
@@ -145,24 +151,34 @@ export class StoreHealth implements HealthView {
 
   #await(silence: Silence, lastError: Silence['lastError']): void {
     silence.lastError ??= lastError
-    if (silence.timer === undefined && !this.#isClosed) this.#tick(silence)
+    if (silence.fromMs !== undefined || this.#isClosed) return
+    silence.fromMs = this.#world.clock.monotonicMs()
+    if (silence.timer === undefined) this.#tickAfter(silence, tickMs)
+    else silence.isTimerEarly = true
+  }
+
+  #tickAfter(silence: Silence, delayMs: number): void {
+    silence.isTimerEarly = false
+    silence.timer = this.#world.timers.after(delayMs, () => this.#tick(silence))
   }
 
   #tick(silence: Silence): void {
-    const { clock, timers } = this.#world
-    const fromMs = clock.monotonicMs()
-    silence.timer = timers.after(tickMs, () => {
-      this.#tick(silence)
-      // While the server answers nothing, writes say nothing more about it.
-      if (silence === this.#writes && this.#any.ms >= slowMs) return
-      // After a pause of this process, timers fire before the answers are read. So a pause counts as one tick.
-      const elapsedMs = clock.monotonicMs() - fromMs
-      silence.ms += elapsedMs < slowMs ? elapsedMs : tickMs
-      silence.cause = silence.lastError?.() ?? silence.cause
-      this.#judge()
-      if (silence.ms >= silence.probeAfterMs && silence.isProbing !== true)
-        void detached(() => this.#probe(silence))
-    })
+    silence.timer = undefined
+    if (silence.fromMs === undefined) return
+    const nowMs = this.#world.clock.monotonicMs()
+    const elapsedMs = nowMs - silence.fromMs
+    if (silence.isTimerEarly === true && elapsedMs < tickMs)
+      return this.#tickAfter(silence, tickMs - elapsedMs)
+    silence.fromMs = nowMs
+    this.#tickAfter(silence, tickMs)
+    // While the server answers nothing, writes say nothing more about it.
+    if (silence === this.#writes && this.#any.ms >= slowMs) return
+    // After a pause of this process, timers fire before the answers are read. So a pause counts as one tick.
+    silence.ms += elapsedMs < slowMs ? elapsedMs : tickMs
+    silence.cause = silence.lastError?.() ?? silence.cause
+    this.#judge()
+    if (silence.ms >= silence.probeAfterMs && silence.isProbing !== true)
+      void detached(() => this.#probe(silence))
   }
 
   /** It waits as long as any call, so that a slow server can end an outage. */
@@ -191,7 +207,7 @@ export class StoreHealth implements HealthView {
     this.state = state
     detached(() => {
       this.#log()
-      for (const listener of this.#listeners) listener(state)
+      for (const listener of this.#listeners.values()) listener(state)
     })
   }
 
@@ -210,7 +226,6 @@ const lostText = 'the store is unavailable; calls that need it fail at once unti
 const backText = 'the store is back'
 
 function endSilence(silence: Silence): void {
-  silence.timer?.cancel()
-  silence.timer = silence.lastError = silence.cause = undefined
+  silence.fromMs = silence.lastError = silence.cause = undefined
   silence.ms = 0
 }
