@@ -17,7 +17,7 @@ type Answer = readonly string[]
 /** What becomes of the attempts, in their order: each waits for its connection, sends, and then answers. */
 type Fate = (send: () => Call, attempt: Attempt) => Promise<Answer>
 
-function queueOf(world: World, fates: Fate[]): BatchQueue<string, string, Call, Answer> {
+function queueOf(world: World, fates: Fate[], sizes = {}): BatchQueue<string, string, Call, Answer> {
   const connection: ServerConnection<Call, Answer> = {
     name: 'scripted',
     run: (compose, attempt) => {
@@ -33,6 +33,7 @@ function queueOf(world: World, fates: Fate[]): BatchQueue<string, string, Call, 
     isMutation: true,
     sentMax: 1,
     requestsMax: 3,
+    ...sizes,
   })
 }
 
@@ -57,6 +58,23 @@ async function inWorld(
 }
 
 describe('requests that are gathered', () => {
+  test('are halved above a size, so that callers and server work at the same time', () =>
+    inWorld(async (world) => {
+      const sizes: number[] = []
+      const counted: Fate = async (send) => {
+        const call = send()
+        sizes.push(call.requests.length)
+        return answered(call)
+      }
+      const queue = queueOf(
+        world,
+        Array.from({ length: 5 }, () => counted),
+        { requestsMax: 8, halvesAbove: 4 },
+      )
+      await Promise.all(Array.from({ length: 20 }, () => queue.submit('a', {})))
+      expect(sizes).toEqual([8, 6, 4, 2])
+    }))
+
   test('go out together, and what gathers meanwhile next; each has its own reply', () =>
     inWorld(async (world, sleep) => {
       const calls: Call[] = []

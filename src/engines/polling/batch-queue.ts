@@ -15,6 +15,11 @@ export interface BatchQueueOptions {
   readonly sentMax: number
   /** Requests of one batch (default 256). */
   readonly requestsMax?: number
+  /**
+   * A batch of more requests takes only half of those that wait. Callers then work on one half's replies while the
+   * server works on the other half, instead of taking turns with it. Default: never.
+   */
+  readonly halvesAbove?: number
 }
 
 /** Of one batch. A single request may be larger. */
@@ -67,11 +72,12 @@ export class BatchQueue<Request, Reply, Call, Answer> {
     this.#batches = batches
     this.#options = options
     this.#bursts = new BurstTracker(calls.world)
+    const { requestsMax = 256, halvesAbove = requestsMax } = options
     this.#waiting = new Batcher({
       lanes: options.sentMax,
       bytesMax: batchBytesMax,
       bytesOf: ({ bytes }) => bytes,
-      countMax: () => options.requestsMax ?? 256,
+      countMax: ({ length }) => Math.min(requestsMax, Math.max(halvesAbove, Math.ceil(length / 2))),
       defer: (start) => queueMicrotask(start),
       run: (entries) => this.#sendNew(entries),
     })
