@@ -73,7 +73,7 @@ export class Place {
     const whole = shared ?? (await readWholeRange(store, line.span))
     const kvs = whole.kvs.filter(({ createRevision }) => createRevision < fence.token).toReversed()
     const place = new Place(store, line, fence, [{ op: 'range', kvs, count: kvs.length, more: false }])
-    line.admit?.((await place.#readAll(whole)).view)
+    line.admit?.(place.#nearestOf(whole))
     await place.look(whole)
     return place
   }
@@ -108,10 +108,13 @@ export class Place {
 
   /** Reads as much of the line as it takes to tell the standing, unless it is given. */
   async look(whole?: WholeLine): Promise<void> {
-    let { view, revision } = await (whole === undefined ? this.#readNearest() : this.#readAll(whole))
+    let { view, revision } =
+      whole === undefined
+        ? await this.#readNearest()
+        : { view: this.#nearestOf(whole), revision: whole.revision }
     let standing = this.line.standing(view, this.fence)
     if (standing === undefined) {
-      ;({ view, revision } = await this.#readAll())
+      ;({ view, revision } = await this.#readAll(whole))
       standing = this.line.standing(view, this.fence) as Standing
     }
     this.#standing = standing
@@ -138,6 +141,19 @@ export class Place {
       setting: kvs.find(({ key }) => key === setting),
     }
     return { view, revision }
+  }
+
+  /** Each waiter of a long line would take too long to go through all of it. */
+  #nearestOf({ kvs }: WholeLine): LineView {
+    const before = byCreation(kvs.filter((kv) => this.#isBefore(kv)))
+    const hasAllBefore = before.length <= this.line.nearest
+    return {
+      before: before.slice(-this.line.nearest),
+      hasAllBefore,
+      counts: this.#counts,
+      later: hasAllBefore ? kvs.filter((kv) => !this.#isBefore(kv)) : undefined,
+      setting: kvs.find(({ key }) => key === this.line.setting),
+    }
   }
 
   /** The last ones before this place, and the first ones after all of those where the line asks for them. */
