@@ -390,8 +390,7 @@ export class Althing {
     this.#sentLogs = options.startLogs?.({ store: raw, world: given })
     this.logs = this.#sentLogs ?? ownLog(given.logger)
     const logging = this.#sentLogs === undefined ? given : { ...given, logger: this.#sentLogs }
-    // The copy that carries `maxOutage` is resolved too, or every job and step would read the environment.
-    const world = withCompatibility(withMaxOutage(withCompatibility(logging, options), options), options)
+    const world = withSettings(logging, options)
     this.world = world
     followHealth(raw, world, base, options)
     this.store = new TypedStore(raw, codecFor(world), world.clock, world.timers, world)
@@ -624,4 +623,9 @@ function applicationWorld(world: World, { logger, keepDates }: OpenOptions): Wor
 
 function maxStallMsOf({ maxStall }: OpenOptions): number | undefined {
   return maxStall === undefined ? undefined : durationArgument('maxStall', maxStall, 1)
+}
+
+/** The copy that carries `maxOutage` is resolved too, or every job and step would read the environment. */
+function withSettings(world: World, options: Pick<OpenOptions, 'compatibility' | 'maxOutage'>): World {
+  return withCompatibility(withMaxOutage(withCompatibility(world, options), options), options)
 }

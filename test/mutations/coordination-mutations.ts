@@ -273,8 +273,8 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'waiter-shown-as-a-holder',
     file: 'blocks/semaphores/semaphore-line.ts',
-    find: 'permits <= limit),',
-    replace: 'permits <= limit + 1),',
+    find: '&& permits <= limit)',
+    replace: '&& permits <= limit + 1)',
     source: 'who only waits would be let in by a guard that goes by the list of those who hold',
     test: 'blocks/semaphores/semaphore.test.ts',
   },
