@@ -626,6 +626,6 @@ function maxStallMsOf({ maxStall }: OpenOptions): number | undefined {
 }
 
 /** The copy that carries `maxOutage` is resolved too, or every job and step would read the environment. */
-function withSettings(world: World, options: Pick<OpenOptions, 'compatibility' | 'maxOutage'>): World {
+function withSettings(world: World, options: OpenOptions & { readonly url?: string }): World {
   return withCompatibility(withMaxOutage(withCompatibility(world, options), options), options)
 }
