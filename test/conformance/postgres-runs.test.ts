@@ -95,13 +95,19 @@ describe.skipIf(postgresUnavailable() !== undefined)('runs in tables', () => {
       ),
     ]
     const before = await written()
-    for (let n = 0; n < 10; n++) await flow.run(null, { id: `run ${n}` })
+    let rounds = 0
+    const stepsOfTenRuns = async () => {
+      const prefix = `round ${++rounds} `
+      for (let n = 0; n < 10; n++) await flow.run(null, { id: prefix + n })
+      const steps = `from lean.run_steps s join lean.runs r using (run) where id like '${prefix}%'`
+      return [
+        await numberOf(`select count(*) ${steps}`),
+        await numberOf(`select count(*) ${steps} and s.xmax::text <> '0'`),
+      ]
+    }
+    // A step that takes 20 ms has its start stored too, and a busy machine can make any step take so long.
+    await expect.poll(stepsOfTenRuns).toEqual([30, 0])
     expect(await written()).toEqual(before)
-    const steps = `from lean.run_steps s join lean.runs r using (run) where id like 'run %'`
-    expect([
-      await numberOf(`select count(*) ${steps}`),
-      await numberOf(`select count(*) ${steps} and s.xmax::text <> '0'`),
-    ]).toEqual([30, 0])
   })
 
   test('a signal and a cancellation that come while a run is held reach it, and no other worker runs it meanwhile', async () => {
