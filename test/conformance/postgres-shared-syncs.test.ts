@@ -212,9 +212,18 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
     }
     const working = olds.map(work)
     await expect.poll(() => rounds).toBeGreaterThan(6)
+    // An update gives way to clients that hold its locks, and the next client tries again.
+    const lastTrigger = `from pg_trigger where tgname = 'events_are_marked' and tgrelid = 'busy.log_partitions'::regclass`
+    while ((await numberOf(`select count(*) ${lastTrigger}`)) === 0) {
+      const next = await connect('busy')
+      await all(next.topics.topic('t').read({ until: 'end' }))
+      await next.close()
+    }
     const althing = await connect('busy')
+    const roundsBefore = rounds
     working.push(work(althing, 2))
-    await expect.poll(() => numberOf(`select count(*) from busy.flushed where needs > 0`)).toBeGreaterThan(5)
+    await expect.poll(() => numberOf(`select count(*) from busy.flushed where needs > 0`)).toBeGreaterThan(0)
+    await expect.poll(() => rounds).toBeGreaterThan(roundsBefore + 18)
     isOver = true
     await Promise.all(working)
     expect(await althing.store.get('count')).toMatchObject({ value: rounds })
