@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { Althing } from '../../src/blocks/althing.ts'
 import { openRedisStore } from '../../src/blocks/open-outside-stores.ts'
-import { addScript } from '../../src/blocks/queues/adapters/redis/scripts/run.ts'
+import { plainScript } from '../../src/blocks/queues/adapters/redis/scripts/run.ts'
 import { type KeySpan, prefixRange } from '../../src/core/base/bytes.ts'
 import { putJson } from '../../src/core/block/key-operations.ts'
 import type { JobCommand, JobStore, StoredJob } from '../../src/core/contracts/job-store.ts'
@@ -98,7 +98,7 @@ describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
     expect(idsOf(general.jobs)).toEqual(['urgent', 'b', 'a', 'c', 'd'])
     expect(await play(s, false)).toEqual(general)
     // The first add creates the queue, on the general path.
-    expect(await server.command('info', 'commandstats')).toContain('cmdstat_hsetnx:calls=3,')
+    expect(await server.command('info', 'commandstats')).toContain('cmdstat_hexists:calls=4,')
   })
 
   test('a single add that is repeated, late or for another store adds nothing', async () => {
@@ -107,7 +107,19 @@ describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
     const keys = [...placeOf('althing').keys, '{althing}:session:test']
     const identity = String(await server.command('hget', '{althing}:meta', 'id'))
     const add = (batch: number, id: string, store = identity) =>
-      server.command('eval', addScript.text, '11', ...keys, store, String(batch), 'q', id, 'body', '[x', '(y')
+      server.command(
+        'eval',
+        plainScript.text,
+        '11',
+        ...keys,
+        store,
+        String(batch),
+        'q',
+        id,
+        'body',
+        '[x',
+        '(y',
+      )
     expect([await add(5, 'a'), await add(5, 'a')]).toEqual([1, 1])
     await s.change({ id: 'a', state: 'removed' })
     await expect(add(4, 'b')).rejects.toThrow('ALTHINGLATE')
@@ -116,6 +128,39 @@ describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
     expect(await server.command('hlen', '{althing}:queues/q/jobs')).toBe(1)
     expect((await s.status()).totals.added).toBe(2)
     expect(await server.command('pttl', '{althing}:session:test')).toBeGreaterThan(0)
+  })
+
+  test('an add with a claim that is repeated, late or refused for room changes nothing', async () => {
+    const { server, s } = await start()
+    await s.add('first')
+    await s.claimOne()
+    const keys = [...placeOf('althing').keys, '{althing}:session:test']
+    const identity = String(await server.command('hget', '{althing}:meta', 'id'))
+    const turn = (batch: number, id: string) =>
+      server.command(
+        'eval',
+        plainScript.text,
+        '11',
+        ...keys,
+        identity,
+        String(batch),
+        'q',
+        id,
+        'body',
+        '[x',
+        '(y',
+        'w',
+        '5',
+      )
+    const answer = await turn(5, 'a')
+    expect(String(answer)).toMatch(/body$/)
+    await s.change({ id: 'a', state: 'removed' })
+    expect(await turn(5, 'a')).toEqual(answer)
+    await expect(turn(4, 'b')).rejects.toThrow('ALTHINGLATE')
+    expect(await turn(5, 'a')).toEqual(answer)
+    await server.command('config', 'set', 'maxmemory', '1')
+    expect(String(await turn(6, 'c'))).toMatch(/^no-space/)
+    expect(await s.status()).toMatchObject({ counts: { waiting: 0, active: 1 }, totals: { added: 2 } })
   })
 
   test('single adds in a row keep every field of the head', async () => {
@@ -282,9 +327,9 @@ describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
       )
     }
     const general = await play(new Scene(s.store, s.jobs, 'other'), false)
-    expect(await server.command('info', 'commandstats')).not.toMatch(/cmdstat_hexists:calls=\d\d/)
+    expect(await server.command('info', 'commandstats')).not.toContain('cmdstat_zpopmin:')
     expect(await play(s, true)).toBe(general)
-    expect(await server.command('info', 'commandstats')).toMatch(/cmdstat_hexists:calls=\d\d+,/)
+    expect(await server.command('info', 'commandstats')).toMatch(/cmdstat_zpopmin:calls=\d\d+,/)
   })
 
   test('a job that its own commit handed to a worker reports its end to those who wait for it', async () => {

@@ -55,7 +55,7 @@ export interface RedisConnectionOptions {
   readonly hidesInfo?: boolean | undefined
 }
 
-const writes = new Set(['apply', 'runJobs', 'addJob'])
+const writes = new Set(['apply', 'runJobs', 'plainJobs'])
 
 /** A store's connection to Redis, which reconnects automatically. */
 export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, unknown> {

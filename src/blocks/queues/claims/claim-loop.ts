@@ -50,6 +50,8 @@ const retryMs = 500
 const claimMax = 1_000
 /** A larger prefetch is claimed in halves, so the store works on one while the handlers work on the other. */
 const wholePrefetchMax = 400
+/** A caller that has added jobs in so many calls in a row will add more. The store then works on those while the handlers run. */
+const addLoopCalls = 4
 /** Prefetched jobs run back to back for this long, then the event loop gets a turn. */
 const sliceMs = 10
 const handOverMs = 2_000
@@ -82,6 +84,8 @@ export class ClaimLoop implements Claimer, ClaimOwner {
   #returning = 0
   #asked = 0
   #askedAtMs = 0
+  /** How many claims in a row have shared their call with an add. */
+  #claimsWithAdds = 0
   #isRated = false
   #mayFindJobs = true
   #isBackingOff = false
@@ -176,6 +180,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     const room = this.#unstoredEnds + this.#returning > 0 ? 0 : Math.max(0, this.#room)
     if (!(room > 0 ? this.#mayFindJobs || addsJobs : this.#wakeups?.mustPassOn)) return undefined
     this.#mayFindJobs = false
+    this.#claimsWithAdds = addsJobs ? this.#claimsWithAdds + 1 : 0
     this.#wakeups?.claiming()
     const share = prefetch > wholePrefetchMax ? Math.ceil(prefetch / 2) : prefetch
     this.#asked = Math.min(room, this.#concurrency + share, claimMax)
@@ -208,9 +213,9 @@ export class ClaimLoop implements Claimer, ClaimOwner {
       this.#watchReady()
       if (isShort) this.#options.onShort?.(reply)
     }
-    // The next claim leaves at the first of these turns.
-    if (!isShort && this.#room > 0 && this.#prefetch > wholePrefetchMax)
-      timers.immediate(() => timers.immediate(start))
+    const expectsCall = isShort ? this.#claimsWithAdds >= addLoopCalls : this.#prefetch > wholePrefetchMax
+    // That call leaves at the first of these turns.
+    if (expectsCall && this.#room > 0) timers.immediate(() => timers.immediate(start))
     // Callers whose writes shared this call hear of them before a handler can block the thread.
     else microtask(start)
   }

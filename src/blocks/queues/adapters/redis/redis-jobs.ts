@@ -23,9 +23,10 @@ import type { RedisArgument } from '../../../../engines/redis/library.ts'
 import type { ScriptCall } from '../../../../engines/redis/redis-connection.ts'
 import { jobPresenceKey } from '../../../../engines/redis/scripts/job-keys.ts'
 import { Channels } from '../../../../engines/redis/channels.ts'
+import { plainArgs } from './plain-call.ts'
 import { eventsOf, jobsOf, type RawStatus, type RawStepReply, statusOf, stepReplyOf } from './replies.ts'
 import { readScript } from './scripts/read.ts'
-import { atomicJobsMax, isPlainTurn, plainAddOf, stepArgs, stepBatches, type StepsCall } from './steps.ts'
+import { atomicJobsMax, stepArgs, stepBatches, type StepsCall } from './steps.ts'
 
 /** Of one script: the whole server waits for it. */
 const pageJobsMax = 10_000
@@ -45,7 +46,7 @@ export class RedisJobs implements JobStore {
     const { world, connection, factory, place, timeoutMs } = options
     this.#options = options
     this.#calls = new Calls(world, connection, timeoutMs)
-    this.#runs = new BatchQueue(this.#calls, stepBatches(place, world.random), {
+    this.#runs = new BatchQueue(this.#calls, stepBatches(place, world.random, options.reserveShare), {
       isMutation: true,
       sentMax: 1,
     })
@@ -55,10 +56,10 @@ export class RedisJobs implements JobStore {
   }
 
   async run(steps: readonly JobStep[], options: CallOptions = {}): Promise<JobStepReply[]> {
-    const add = steps.length === 1 ? plainAddOf(steps[0] as JobStep) : undefined
-    if (add !== undefined) return [this.#replyOf(steps[0], (await this.#runs.submit(add, options))[0])]
-    const isPlain = isPlainTurn(steps)
-    const encoded = steps.map((step) => stepArgs(step, this.#options.reserveShare, isPlain))
+    const args = plainArgs(steps, atomicJobsMax)
+    if (args !== undefined)
+      return (await this.#runs.submit({ steps, args }, options)).map((raw, i) => this.#replyOf(steps[i], raw))
+    const encoded = steps.map((step) => stepArgs(step, this.#options.reserveShare))
     const sent = encoded.filter((each) => Array.isArray(each))
     const raw = await this.#runs.submit([String(sent.length), ...flattened(sent, (args) => args)], options)
     let next = 0

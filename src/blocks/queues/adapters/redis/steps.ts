@@ -11,65 +11,59 @@ import type { RedisArgument } from '../../../../engines/redis/library.ts'
 import type { Place } from '../../../../engines/redis/place.ts'
 import type { ScriptCall } from '../../../../engines/redis/redis-connection.ts'
 import { guardedRange } from '../guarded-range.ts'
-import { isPlainJob, usualCall } from '../plain-job.ts'
+import { plainReplies } from './plain-call.ts'
 import type { RawStepReply } from './replies.ts'
-import { addScript, runScript } from './scripts/run.ts'
+import { plainScript, runScript } from './scripts/run.ts'
 import { queueReserve } from '../../queue-reserve.ts'
 
-const loneSurrogate = /\p{Surrogate}/u
 const unmovedKeys = keysUnder(queueReserve.unmoved)
 
 /** The server does nothing else during a step. */
 export const atomicJobsMax = 50_000
 
-/** A call in the general form, or the arguments of `plainAdd`. */
-export type StepsCall = RedisArgument[] | PlainAdd
+/** A call in the general form, or one that has `plainArgs`. */
+export type StepsCall = RedisArgument[] | PlainCall
 
-interface PlainAdd {
-  readonly queue: string
-  readonly id: string
-  readonly body: string
-  readonly bounds: readonly RedisArgument[]
+interface PlainCall {
+  readonly steps: readonly JobStep[]
+  readonly args: readonly RedisArgument[]
 }
-
-const added: RawStepReply[][] = [[[0, [-1]]]]
 
 /** Calls that wait together, under a number by which the server knows a repeat. */
 export function stepBatches(
   place: Place,
   random: Random,
+  reserveShare: ReserveShare,
 ): Batches<StepsCall, RawStepReply[], ScriptCall, unknown> {
   const session = place.session(Buffer.from(random.bytes(16)).toString('hex'))
   // An unanswered batch may still be on its way. The server refuses it only if it remembers a later one.
   let isUnanswered = false
   return {
-    bytesOf: (call) => (Array.isArray(call) ? bytesOf(call) : call.body.length + bytesOf(call.bounds)),
+    bytesOf: (call) => bytesOf(Array.isArray(call) ? call : call.args),
     callOf: (calls, number) => {
-      const mustRemember = flag(isUnanswered)
+      const mustRemember = isUnanswered
       isUnanswered = true
-      const only = calls.length === 1 ? calls[0] : undefined
+      const only = calls.length === 1 && !mustRemember ? calls[0] : undefined
       if (only !== undefined && !Array.isArray(only))
-        return {
-          script: addScript,
-          session,
-          args: [String(number), only.queue, only.id, only.body, ...only.bounds],
-        }
-      const args = [place.channel, String(number), mustRemember, ...flattened(calls, generalForm)]
-      return { script: runScript, session, args }
+        return { script: plainScript, session, args: [String(number), ...only.args] }
+      const general = flattened(calls, (call) => generalForm(call, reserveShare))
+      return {
+        script: runScript,
+        session,
+        args: [place.channel, String(number), flag(mustRemember), ...general],
+      }
     },
-    repliesOf: (answer) => {
+    // The repeat of a plain call gets the plain answer from the session.
+    repliesOf: (answer, [first]) => {
       isUnanswered = false
-      return answer === 1 ? added : (answer as RawStepReply[][])
+      if (Array.isArray(answer)) return answer as RawStepReply[][]
+      return [plainReplies((first as PlainCall).steps, answer as Buffer | 1)]
     },
   }
 }
 
 /** The commands as JSON; the share of the reserve and flags; the range; the transaction. Or why the step cannot be sent. */
-export function stepArgs(
-  step: JobStep,
-  reserveShare: ReserveShare,
-  isPlain: boolean,
-): RedisArgument[] | AlthingError {
+export function stepArgs(step: JobStep, reserveShare: ReserveShare): RedisArgument[] | AlthingError {
   const { commands, isAtomic = false } = step
   const unlessKeysIn = guardedRange(step)
   const txn = step.txn && ({ ...step.txn, type: 'txn', else: [] } as const)
@@ -82,41 +76,18 @@ export function stepArgs(
   }
   return [
     json,
-    `${shareOf(step, reserveShare) ?? ''} ${isAtomic ? 'a' : ''}${unlessKeysIn ? 'k' : ''}${txn ? 't' : ''}${isPlain ? 'p' : ''}`,
+    `${shareOf(step, reserveShare) ?? ''} ${isAtomic ? 'a' : ''}${unlessKeysIn ? 'k' : ''}${txn ? 't' : ''}`,
     ...(unlessKeysIn === undefined ? [] : boundArgs(unlessKeysIn)),
     ...(txn === undefined ? [] : txnArgs(txn)),
   ]
 }
 
-/** Whether the steps are at most the end of one job, an add of one, and a claim that can take it. See `scripts/plain-calls.ts`. */
-export function isPlainTurn(steps: readonly JobStep[]): boolean {
-  const { end, add, claim } = usualCall(steps) ?? {}
-  if (end !== undefined && end.changes.length > 1) return false
-  if (claim === undefined) return end !== undefined && add === undefined
-  return claim.most >= 1 && !claim.wantsOffers && (add === undefined || add.jobs.length === 1)
-}
-
-/** `undefined` unless the step only adds one plain job that {@link stepArgs} would accept. */
-export function plainAddOf(step: JobStep): PlainAdd | undefined {
-  const command = step.commands.length === 1 ? step.commands[0] : undefined
-  if (command?.type !== 'add' || command.jobs.length !== 1 || step.txn || step.isAtomic) return undefined
-  const job = command.jobs[0] as JobToAdd
-  const { id = '', body } = job
-  const range = guardedRange(step)
-  const fits = body !== '' && 3 * body.length <= storeLimits.valueBytesMax
-  return range && fits && isPlainJob(job) && !loneSurrogate.test(body) && !loneSurrogate.test(id)
-    ? { queue: command.queue, id, body, bounds: boundArgs(range) }
-    : undefined
-}
-
-function generalForm(call: StepsCall): RedisArgument[] {
+function generalForm(call: StepsCall, reserveShare: ReserveShare): RedisArgument[] {
   if (Array.isArray(call)) return call
-  const { queue, id, body, bounds } = call
+  const { steps } = call
   return [
-    '1',
-    JSON.stringify([{ type: 'add', queue, jobs: [{ id, body }] }]),
-    `${reserveShares.none} k`,
-    ...bounds,
+    String(steps.length),
+    ...flattened(steps, (step) => stepArgs(step, reserveShare) as RedisArgument[]),
   ]
 }
 

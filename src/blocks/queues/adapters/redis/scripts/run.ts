@@ -6,7 +6,7 @@ import { claiming } from './claiming.ts'
 import { commands, upkeep } from './commands.ts'
 import { eventBytesMax, layout } from './layout.ts'
 import { offers } from './offers.ts'
-import { plainAdd, plainTurn } from './plain-calls.ts'
+import { plainCalls } from './plain-calls.ts'
 import { rates, turns } from './turns.ts'
 
 const begin = String.raw`
@@ -77,7 +77,9 @@ end
 
 -- A script is not undone, so every refusal comes before the first change.
 local function applyStep()
-  local isJson, step = pcall(cjson.decode, take())
+  -- A plain call that falls through has decoded its steps.
+  local isJson, step = true, take()
+  if type(step) == 'string' then isJson, step = pcall(cjson.decode, step) end
   local share, flags = string.match(take(), '([^ ]*) (.*)')
   local range = string.find(flags, 'k') and { take(), take() }
   local hasTxn = string.find(flags, 't')
@@ -145,7 +147,7 @@ if mustRemember or revision > before then remember(answer) end
 return answer
 `
 
-const general = [timekeeping, room, begin, plainTurn, layout, rates, turns, commands, offers, main]
+const general = [timekeeping, room, begin, layout, rates, turns, commands, offers, main]
 
 /**
  * The waiting calls of one client. As in the store's own batches, a repeat is answered from the session, and after much work the script answers only the first calls.
@@ -155,5 +157,5 @@ const general = [timekeeping, room, begin, plainTurn, layout, rates, turns, comm
  */
 export const runScript = script('runJobs', prelude, ...general)
 
-/** A batch of one {@link plainAdd}. -> 1, or as {@link runScript} */
-export const addScript = script('addJob', prelude, plainAdd, ...general)
+/** A batch of one of the {@link plainCalls}. -> its answer, or as {@link runScript} */
+export const plainScript = script('plainJobs', prelude, plainCalls, ...general)
