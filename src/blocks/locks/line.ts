@@ -42,6 +42,8 @@ export interface LineView {
   /** Those who came later, and the own party; undefined when they were not all read. */
   readonly later: readonly KeyValue[] | undefined
   readonly setting: KeyValue | undefined
+  /** All of the above, as the list that the waiters of one read share. */
+  readonly whole?: readonly KeyValue[] | undefined
 }
 
 /** How a party stands in a line at one revision. */

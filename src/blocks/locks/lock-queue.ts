@@ -13,9 +13,11 @@ import { WaitLimit, abortedError, pause, untilAborted } from '../../core/contrac
 import type { World } from '../../core/contracts/world.ts'
 import { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
 import { fenceCompare, type Fence } from '../../core/block/fencing.ts'
+import { isAbsent } from '../../core/block/key-operations.ts'
 import { ArrivalIds } from './arrival-id.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
+import type { FollowedView } from './followed-view.ts'
 import type { Awaited, Line, Standing } from './line.ts'
 import { LineReads } from './line-reads.ts'
 import { traceHolder } from './holder-trace.ts'
@@ -176,7 +178,7 @@ export class LockQueue {
     const keys = request.lines.map((line) => line.keyOf(this.#ids.next()))
     const reads = request.lines.map((line) => (isInBurst ? [] : entryReads(line)))
     const reply = await store.txn({
-      compare: keys.map((key) => ({ target: 'createRevision', key, op: '=', value: 0 })),
+      compare: keys.map((key) => isAbsent(key)),
       then: [
         ...flattened(reads, (each) => each),
         ...keys.map((key) => ({ op: 'put', key, value, lease: lease.id }) as const),
@@ -226,10 +228,13 @@ export class LockQueue {
     for (;;) {
       const { waitsFor } = place.standing
       if (waitsFor === undefined) return
-      const isOver = await this.#waitUntilOver(waitsFor, place.revision + 1, limit.signal)
+      const followed = place.follow()
+      const seen = await this.#waitUntilOver(waitsFor, place.revision + 1, limit.signal, followed)
+      const isOver = seen !== 'nothing'
       limit.throwIfEnded()
       if (isOver && waitsFor.isLast === true) place.takeTurn()
-      else await untilAborted(this.#look(place), limit.signal, reasonOf(limit))
+      else if (seen !== 'event' || followed === undefined || !place.judge(followed.sighting))
+        await untilAborted(this.#look(place), limit.signal, reasonOf(limit))
     }
   }
 
@@ -237,25 +242,32 @@ export class LockQueue {
     await place.look(place.line.areManyServed ? await this.#reads.together(place.line) : undefined)
   }
 
-  /** False when the watch breaks: then nothing is known. */
-  async #waitUntilOver(awaited: Awaited, fromRevision: number, signal: AbortSignal): Promise<boolean> {
+  /** Resolves with what ended the wait: the awaited event, a resync without any key, or nothing known, as when the watch breaks. */
+  async #waitUntilOver(
+    awaited: Awaited,
+    fromRevision: number,
+    signal: AbortSignal,
+    followed: FollowedView | undefined,
+  ): Promise<'event' | 'no-keys' | 'nothing'> {
     const { store, world } = this.#options
     const { key, end, isOver } = awaited
     const watch = store.watch({ key, ...(end === undefined ? {} : { end }), fromRevision, signal })
     try {
       for await (const batch of watch) {
-        if (batch.kind === 'resync') return batch.kvs.length === 0
-        if (batch.kind === 'events' && batch.events.some(isOver)) return true
+        if (batch.kind === 'resync') return batch.kvs.length === 0 ? 'no-keys' : 'nothing'
+        if (batch.kind !== 'events') continue
+        followed?.apply(batch.events)
+        if (batch.events.some(isOver)) return 'event'
       }
     } catch (error) {
-      if (signal.aborted) return false
+      if (signal.aborted) return 'nothing'
       if (isAlthingError(error, 'closed')) throw error
       reportFailure(world, 'could not watch a lock for its release; retrying', error)
       await pause(world, watchRetryMs, signal)
     } finally {
       watch.close()
     }
-    return false
+    return 'nothing'
   }
 
   /**

@@ -3,8 +3,9 @@ import { flattened } from '../../core/base/flattened.ts'
 import type { KeyValue, Operation, OperationReply, Store, TxnReply } from '../../core/contracts/store.ts'
 import type { Fence } from '../../core/block/fencing.ts'
 import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
+import { FollowedView, type Sighting } from './followed-view.ts'
 import type { Line, LineView, Standing } from './line.ts'
-import type { WholeLine } from './line-reads.ts'
+import { readLine, type WholeLine } from './line-reads.ts'
 
 type Found = Extract<OperationReply, { readonly op: 'range' }>
 
@@ -51,6 +52,7 @@ export class Place {
   readonly #lineCount: number
   #standing: Standing = theTurn
   #revision: number
+  #followable: Sighting | undefined
 
   /** `replies` are those to {@link entryReads}. Rejects with what speaks against standing here. */
   static async enter(
@@ -62,17 +64,20 @@ export class Place {
     const view = entryView(line, replies)
     line.admit?.(view)
     const place = new Place(store, line, fence, replies as readonly Found[])
-    const standing = line.standing(view, fence)
-    if (standing === undefined) await place.look()
-    else place.#standing = standing
+    if (!place.judge({ view, revision: fence.token })) await place.look()
     return place
   }
 
   /** Enters a line of one span without {@link entryReads}. `shared` was read after the own key was put. */
   static async enterUnread(store: Store, line: Line, fence: Fence, shared?: WholeLine): Promise<Place> {
-    const whole = shared ?? (await readWholeRange(store, line.span))
-    const kvs = whole.kvs.filter(({ createRevision }) => createRevision < fence.token).toReversed()
-    const place = new Place(store, line, fence, [{ op: 'range', kvs, count: kvs.length, more: false }])
+    const whole = shared ?? (await readLine(store, line))
+    const count = countBefore(whole, fence)
+    let [last] = count === 0 ? [] : whole.kvs
+    for (let i = 1; i < count; i++)
+      if ((whole.kvs[i] as KeyValue).key > (last as KeyValue).key) last = whole.kvs[i]
+    const place = new Place(store, line, fence, [
+      { op: 'range', kvs: last ? [last] : [], count, more: false },
+    ])
     line.admit?.(place.#nearestOf(whole))
     await place.look(whole)
     return place
@@ -108,17 +113,28 @@ export class Place {
 
   /** Reads as much of the line as it takes to tell the standing, unless it is given. */
   async look(whole?: WholeLine): Promise<void> {
-    let { view, revision } =
+    const nearest =
       whole === undefined
         ? await this.#readNearest()
         : { view: this.#nearestOf(whole), revision: whole.revision }
-    let standing = this.line.standing(view, this.fence)
-    if (standing === undefined) {
-      ;({ view, revision } = await this.#readAll(whole))
-      standing = this.line.standing(view, this.fence) as Standing
-    }
+    if (!this.judge(nearest)) this.judge(await this.#readAll(whole))
+  }
+
+  /** False, and changes nothing, if the view does not tell the standing. */
+  judge(sighting: Sighting): boolean {
+    const standing = this.line.standing(sighting.view, this.fence)
+    if (standing === undefined) return false
+    const { span, areManyServed } = this.line
+    const hearsAll = standing.waitsFor?.key === span.key && standing.waitsFor.end === span.end
     this.#standing = standing
-    this.#revision = revision
+    this.#revision = sighting.revision
+    this.#followable = areManyServed && hearsAll && sighting.view.hasAllBefore ? sighting : undefined
+    return true
+  }
+
+  /** `undefined` unless the events that this place waits for tell all that a look would. */
+  follow(): FollowedView | undefined {
+    return this.#followable && new FollowedView(this.line, this.fence, this.#followable)
   }
 
   /** How many turns come before the own one. Exact only where that is more than `max`. */
@@ -129,7 +145,7 @@ export class Place {
     return (this.line.standing(view, this.fence) as Standing).turnsAhead
   }
 
-  async #readAll(whole?: WholeLine): Promise<{ readonly view: LineView; readonly revision: number }> {
+  async #readAll(whole?: WholeLine): Promise<Sighting> {
     const { span, areManyServed, setting } = this.line
     const { revision, kvs } =
       whole ?? (await readWholeRange(this.#store, { ...span, keysOnly: !areManyServed }))
@@ -144,20 +160,22 @@ export class Place {
   }
 
   /** Each waiter of a long line would take too long to go through all of it. */
-  #nearestOf({ kvs }: WholeLine): LineView {
-    const before = byCreation(kvs.filter((kv) => this.#isBefore(kv)))
-    const hasAllBefore = before.length <= this.line.nearest
+  #nearestOf(whole: WholeLine): LineView {
+    const { kvs } = whole
+    const count = countBefore(whole, this.fence)
+    const hasAllBefore = count <= this.line.nearest
     return {
-      before: before.slice(-this.line.nearest),
+      before: kvs.slice(Math.max(0, count - this.line.nearest), count),
       hasAllBefore,
       counts: this.#counts,
-      later: hasAllBefore ? kvs.filter((kv) => !this.#isBefore(kv)) : undefined,
-      setting: kvs.find(({ key }) => key === this.line.setting),
+      later: hasAllBefore ? kvs.slice(count) : undefined,
+      setting: whole.setting,
+      whole: hasAllBefore ? kvs : undefined,
     }
   }
 
   /** The last ones before this place, and the first ones after all of those where the line asks for them. */
-  async #readNearest(): Promise<{ readonly view: LineView; readonly revision: number }> {
+  async #readNearest(): Promise<Sighting> {
     const { line } = this
     const limit = line.nearest + strangersExpected
     const behind = { key: this.#spans.at(-1)?.end ?? line.span.key, end: line.span.end }
@@ -211,6 +229,10 @@ export class Place {
   #isBefore({ createRevision }: KeyValue): boolean {
     return createRevision < this.fence.token
   }
+}
+
+function countBefore({ kvs }: WholeLine, { token }: Fence): number {
+  return kvs.findLastIndex(({ createRevision }) => createRevision < token) + 1
 }
 
 function lastOf({ areManyServed }: Line, span: KeySpan, limit: number) {

@@ -54,6 +54,28 @@ test('200 callers keep the 25 permits of a semaphore at work, for a few round tr
     expect(app.trips).toBeLessThanOrEqual(4 * 200)
   }))
 
+test('a waiter at the front gets its permit without a read, and knows who holds beside it', () =>
+  simulate(async (near) => {
+    const app = far(near)
+    const semaphores = new SemaphoreService(app)
+    const leaving = new AbortController()
+    const acquire = () => semaphores.acquire('pool', { limit: 4, signal: leaving.signal })
+    const held = await Promise.all(Array.from({ length: 4 }, acquire))
+    const waiters = Array.from({ length: 12 }, acquire)
+    for (const waiter of waiters.slice(0, 8)) {
+      await sleep(app.world, 1_000)
+      await held.shift()?.release()
+      const releasedMs = app.world.clock.monotonicMs()
+      const permit = await waiter
+      held.push(permit)
+      // The one round trip confirms the turn.
+      expect(app.world.clock.monotonicMs() - releasedMs).toBeLessThan(2 * tripMs)
+      expect(permit.stamp).toMatchObject({ live: held.map(({ token }) => token) })
+    }
+    leaving.abort()
+    await Promise.allSettled(waiters)
+  }))
+
 test('callers that arrive together share a read of the line, and still meet its limit', () =>
   simulate(async ({ store, ...app }) => {
     let keysRead = 0

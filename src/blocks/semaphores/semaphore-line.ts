@@ -22,6 +22,7 @@ const nearestMax = 1_000
 const maxFront = 64
 /** Waiters share their reads of the line. */
 const decoded = new WeakMap<KeyValue, PermitEntry>()
+const states = new WeakMap<readonly KeyValue[], SemaphoreState>()
 
 export interface SemaphoreParty {
   readonly kv: KeyValue
@@ -104,8 +105,12 @@ export function semaphoreLine(name: string, permits: number, stated: number | un
   }
 }
 
-export function stateOf({ before, later = [], setting }: LineView): SemaphoreState {
-  return semaphoreState([...(setting === undefined ? [] : [setting]), ...before, ...later])
+export function stateOf({ before, later = [], setting, whole }: LineView): SemaphoreState {
+  if (whole === undefined)
+    return semaphoreState([...(setting === undefined ? [] : [setting]), ...before, ...later])
+  const state = states.get(whole) ?? semaphoreState(whole)
+  states.set(whole, state)
+  return state
 }
 
 /** Undefined when what was read does not tell: not whether anybody before waits, or not who holds beside the own permits. */
