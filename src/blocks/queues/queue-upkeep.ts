@@ -29,8 +29,7 @@ export function startUpkeep(
   void new Repeats(link, member, repeats).follow()
   const bounds = { keep: results.most, ageMs: Math.ceil(results.forMs) }
   const sweeping = member.chore(() => dependencies.sweep())
-  // With a signal it has a call of its own, so the worker's ends and claims keep the engines' short paths.
-  const trimming = member.chore(() => link.trim('completed', bounds, { signal: member.signal }))
+  const trimming = member.chore(() => link.trim('completed', bounds))
   const trimmingCancelled = member.chore(async () => {
     // Without its record, a cancelled job would count as completed for those that wait for it.
     await emptyInbox(link)
