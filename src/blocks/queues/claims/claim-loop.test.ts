@@ -44,6 +44,23 @@ test('the ends of prefetched jobs share a call with the next claim', () =>
     expect(calls.map((steps) => has(steps, 'claim'))).toEqual([true, true, true, true])
   }))
 
+test('the next add of a caller that keeps adding leaves before the last job starts', () =>
+  simulate(async (app) => {
+    const seen: number[] = []
+    const seenAtAdds: number[] = []
+    await using queues = intercepted(app, (steps, run) => {
+      if (has(steps, 'add')) seenAtAdds.push(seen.length)
+      return run()
+    })
+    const queue = queues.open<number>('steady')
+    queue.process(({ data }) => void seen.push(data), { concurrency: 4 })
+    await sleep(app.world, 1_000)
+    for (let n = 0; n < 8; n++) await queue.add(n)
+    await queue.drained()
+    expect(seen).toEqual([0, 1, 2, 3, 4, 5, 6, 7])
+    expect(seenAtAdds).toEqual([0, 1, 2, 3, 3, 4, 5, 6])
+  }))
+
 test('half of a large prefetch is claimed while the other half runs', () =>
   simulate(async (app) => {
     const seen: { data: number }[] = []
