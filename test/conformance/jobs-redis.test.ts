@@ -11,6 +11,7 @@ import { placeOf } from '../../src/engines/redis/place.ts'
 import { SeededRandom } from '../../src/testing/world/seeded-random.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
+import { TcpProxy } from '../engines/servers/tcp-proxy.ts'
 import { waitFor } from '../levels/wait-for.ts'
 import { hourMs, idsOf, Scene } from './jobs/scene.ts'
 
@@ -161,6 +162,25 @@ describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
     await server.command('config', 'set', 'maxmemory', '1')
     expect(String(await turn(6, 'c'))).toMatch(/^no-space/)
     expect(await s.status()).toMatchObject({ counts: { waiting: 0, active: 1 }, totals: { added: 2 } })
+  })
+
+  test('a job whose start is lost with the connection runs once, as its first attempt', async () => {
+    const server = await RedisServer.start({})
+    const proxy = await TcpProxy.start(server.address)
+    const world = createNodeWorld({ dataFolder: '.', logger: { log: () => {} } })
+    const althing = new Althing(await openRedisStore(world, { url: `redis://${proxy.address}` }), world)
+    onTestFinished(() => althing.close().finally(() => Promise.all([proxy.close(), server.stop()])))
+    const queue = althing.queues.open<string>('mails')
+    const done: [string, number][] = []
+    queue.process(({ data, attempt }) => void done.push([data, attempt]))
+    await (await queue.add('first')).result()
+    proxy.losesAnswerWith = 'unlucky'
+    await (await queue.add('unlucky')).result()
+    expect(proxy.losesAnswerWith).toBeUndefined()
+    expect(done).toEqual([
+      ['first', 1],
+      ['unlucky', 1],
+    ])
   })
 
   test('single adds in a row keep every field of the head', async () => {

@@ -20,6 +20,8 @@ export class TcpProxy {
   refuses = false
   /** Connections that begin with something in which this text occurs are broken off. */
   refusesText: string | undefined
+  /** The next answer with this text is lost, with its connection. */
+  losesAnswerWith: string | undefined
   /** The next connection is accepted, and carries nothing. */
   swallowsNext = false
   /** New connections carry no answer for this long. */
@@ -92,6 +94,10 @@ class Pair {
     this.#pump(proxy, client, server)
     server.on('data', (piece: Buffer) => {
       proxy.bytesToClients += piece.byteLength
+      if (proxy.losesAnswerWith === undefined || !piece.includes(proxy.losesAnswerWith)) return
+      proxy.losesAnswerWith = undefined
+      this.swallow()
+      this.destroy()
     })
     this.#pump(proxy, server, client)
   }
