@@ -170,12 +170,14 @@ describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
     const world = createNodeWorld({ dataFolder: '.', logger: { log: () => {} } })
     const althing = new Althing(await openRedisStore(world, { url: `redis://${proxy.address}` }), world)
     onTestFinished(() => althing.close().finally(() => Promise.all([proxy.close(), server.stop()])))
-    const queue = althing.queues.open<string>('mails')
+    const queue = althing.queues.open<string>('mails', { results: { max: 0 } })
     const done: [string, number][] = []
     queue.process(({ data, attempt }) => void done.push([data, attempt]))
-    await (await queue.add('first')).result()
+    await queue.add('first')
+    await queue.drained()
     proxy.losesAnswerWith = 'unlucky'
-    await (await queue.add('unlucky')).result()
+    await queue.add('unlucky')
+    await queue.drained()
     expect(proxy.losesAnswerWith).toBeUndefined()
     expect(done).toEqual([
       ['first', 1],
