@@ -7,7 +7,7 @@ import { ownedWork } from './owned-work.ts'
 import * as queues from './queues.ts'
 import * as safeDefaults from './safe-defaults.ts'
 import type { Scenario } from './scenario.ts'
-import { overduePeriods, scheduledStarts } from './scheduled-starts.ts'
+import { overduePeriods, scheduledChild, scheduledStarts } from './scheduled-starts.ts'
 import * as sessions from './sessions.ts'
 import * as state from './state.ts'
 import { pausedCatchUp, stoppedTool } from './stopped-work.ts'
@@ -41,6 +41,7 @@ export const scenarios: Scenarios = {
   ownedWork,
   scheduledStarts,
   overduePeriods,
+  scheduledChild,
   pausedCatchUp,
   stoppedTool,
   tokensAndTurns,

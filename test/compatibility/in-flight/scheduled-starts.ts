@@ -81,3 +81,41 @@ export const overduePeriods: Scenario<number> = {
     assert.equal(await rent.stopRepeating('lease'), true)
   },
 }
+
+/** A scheduled run and its child, which are both marked as scheduled. The notes are the run's id and the key of the child's step. */
+export const scheduledChild: Scenario<{ id: string; key: string }> = {
+  since: '0.6.0',
+  async begin({ workflows }) {
+    const keys = new Map<string, string>()
+    const { payroll } = openPayroll(workflows, keys)
+    await payroll.repeat('wages', null, { every: '1s' })
+    const [id, key] = await eventually('a child has begun to pay', async () => [...keys][0])
+    await payroll.stopRepeating('wages')
+    return { id, key }
+  },
+  async resume({ workflows }, { id, key }) {
+    const { payroll, payment } = openPayroll(workflows, new Map())
+    await payment.signal(id, 'paid')
+    assert.equal(await payroll.result(id), key)
+  },
+}
+
+function openPayroll(workflows: Althing['workflows'], keys: Map<string, string>) {
+  const options = { keepFor: century }
+  const payment = workflows.open(
+    'wage',
+    async (workflow) => {
+      const key = await workflow.step('pay', (step) => step.key)
+      await workflow.step('note', () => void keys.set(workflow.id, key))
+      await workflow.waitFor('paid')
+      return key
+    },
+    options,
+  )
+  const payroll = workflows.open(
+    'wages',
+    (workflow) => workflow.child('ada', payment, undefined, { id: workflow.id }),
+    options,
+  )
+  return { payroll, payment }
+}
