@@ -61,6 +61,8 @@ describe('a balancer', () => {
       const clock = { monotonicMs: () => nowMs, wallMs: () => world.clock.wallMs() }
       const caller = new Discovery({ store, world: { ...world, clock }, accept })
       const balancer = await caller.balancer('api', { policy: 'least-latency' })
+      // An instance that was never asked counts as typical, and so would tie with the slow one.
+      while (pickMany(balancer, 1)[0] !== 'b');
       let slow = balancer.pick()
       for (; slow.instance.id !== 'a'; slow = balancer.pick()) slow.done()
       nowMs += 200

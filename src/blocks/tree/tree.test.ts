@@ -239,10 +239,11 @@ describe('nodes that end by themselves', () => {
     withBed(async (app, bed) => {
       const tree = new Tree(app)
       await tree.create('/live')
-      const seen: { lostMs?: number } = {}
+      const seen: { isCreated?: true; lostMs?: number } = {}
       bed.spawn('cut', async (own) => {
         const session = await new Tree(own).session({ ttl: '2s' })
         await new Tree(own).create('/live/a', some, { kind: 'ephemeral', session })
+        seen.isCreated = true
         session.lost.addEventListener('abort', () => {
           seen.lostMs = app.world.clock.monotonicMs()
         })
@@ -250,7 +251,8 @@ describe('nodes that end by themselves', () => {
       const session = await tree.session()
       const path = await tree.create('/live/b-', some, { kind: 'ephemeral', sequential: true, session })
       expect((await tree.exists(path))?.ephemeralOwner).toBe(session.id)
-      await eventually(app.world, async () => expect(await names(tree, '/live')).toHaveLength(2))
+      await eventually(app.world, () => expect(seen.isCreated).toBe(true))
+      expect(await names(tree, '/live')).toHaveLength(2)
       const heal = bed.isolate('cut')
       const { revision } = await tree.getData('/live')
       await tree.nextChange('/live', 'child', { after: revision, waitTimeout: '30s' })
