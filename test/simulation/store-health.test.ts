@@ -2,8 +2,11 @@
 import { type OpenOptions, open } from 'althing'
 import { expect, test } from 'vitest'
 import { eventually, GrowingCluster, sleep } from '../../src/cluster/node/growing-cluster.test-support.ts'
-import { healthOf } from '../../src/core/contracts/store-health.ts'
+import { type Settle, withDeadline } from '../../src/cluster/store/deadline.ts'
+import { AlthingError } from '../../src/core/contracts/errors.ts'
+import { healthOf, StoreHealth } from '../../src/core/contracts/store-health.ts'
 import type { World } from '../../src/core/contracts/world.ts'
+import { simulate } from '../../src/testing/conformance/simulated-bed.test-support.ts'
 import { blockCalls, verdictOf } from '../engines/block-calls.ts'
 import { effort, seedsUpTo } from '../levels/level.ts'
 
@@ -106,6 +109,27 @@ test('a pause of the client itself is no outage', async () => {
     await waiting
     expect(states).not.toContain('down')
     await althing.close()
+  })
+})
+
+const full = new AlthingError('overloaded', 'too many connections')
+
+test.each([
+  ['the last error of an abandoned call', 'down', 10_000, (call: Settle<void>) => call.reject(full)],
+  ['a late result', 'up', 10_000, (call: Settle<void>) => call.resolve()],
+  ['a refusal in time', 'up', 1_000, (call: Settle<void>) => call.reject(full)],
+] as const)('after %s, the store is %s', async (_, state, afterMs, end) => {
+  await simulate(async (world) => {
+    const silent = () => new Promise<never>(() => {})
+    const health = new StoreHealth({ range: silent, revokeLease: silent }, world, { name: url })
+    let call!: Settle<void>
+    const bound = { timeoutMs: 5_000, health, outcome: () => undefined }
+    withDeadline<void>(world, {}, bound, (settle) => (call = settle)).catch(() => {})
+    await sleep(world, afterMs)
+    expect(health.state).not.toBe('up')
+    end(call)
+    expect(health.state).toBe(state)
+    health.close()
   })
 })
 

@@ -56,7 +56,9 @@ export function withDeadline<T>(
   const outage = signal?.aborted === true ? undefined : health?.refusal(isWrite, options)
   if (outage !== undefined) return refuseSoon(world, outage)
   return new Promise<T>((resolve, reject) => {
+    let isAbandoned = false
     const giveUp = (error: AlthingError): void => {
+      isAbandoned = true
       finish()
       reject(error)
       bound.abandoned?.()
@@ -92,7 +94,9 @@ export function withDeadline<T>(
         resolve(value)
       },
       reject: (error) => {
-        if (!isUnanswered(error) && !isAlthingError(error, 'closed')) health?.answered(isWrite)
+        // Abandoned work ends with an abort, or with the error of an earlier attempt. Neither is an answer.
+        if (!isAbandoned && !isUnanswered(error) && !isAlthingError(error, 'closed'))
+          health?.answered(isWrite)
         finish()
         reject(error as Error)
       },
