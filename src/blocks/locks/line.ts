@@ -26,7 +26,7 @@ export interface Line {
   readonly setting?: ByteString
   /** The key under which a new party stands. */
   keyOf(id: string): ByteString
-  /** Throws what speaks against standing in this line at all. */
+  /** Throws what speaks against standing in this line at all. Judges by the earliest party in the view. */
   admit?(view: LineView): void
   /** Undefined when it takes the whole line to tell. Throws when the turn can never come. */
   standing(view: LineView, own: Fence): Standing | undefined

@@ -15,6 +15,7 @@ import { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
 import { fenceCompare, type Fence } from '../../core/block/fencing.ts'
 import { isAbsent } from '../../core/block/key-operations.ts'
 import { ArrivalIds } from './arrival-id.ts'
+import { AwakeWaiters } from './awake-waiters.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import type { FollowedView } from './followed-view.ts'
@@ -74,6 +75,7 @@ export class LockQueue {
   readonly #options: LockQueueOptions
   readonly #ids: ArrivalIds
   readonly #reads: LineReads
+  readonly #awake = new AwakeWaiters()
   /** The number of callers that are entering each semaphore's line. */
   readonly #entering = new Map<ByteString, number>()
 
@@ -211,9 +213,13 @@ export class LockQueue {
         for (const place of places) await this.#waitUntilTurn(place, limit)
         const entry = { ...request.entry, heldSinceMs: this.#options.world.clock.wallMs() }
         const isSettled = places.every(({ standing }) => standing.compare.length === 0)
-        if (isSettled || (await this.#confirm(entry, places))) return entry
+        if (!isSettled && !(await this.#confirm(entry, places))) continue
+        const earlier = places.flatMap((place) => this.#awake.before(place))
+        if (earlier.length > 0) await untilAborted(Promise.all(earlier), limit.signal, reasonOf(limit))
+        return entry
       }
     } finally {
+      for (const place of places) this.#awake.delete(place)
       tracing?.cancel()
     }
   }
@@ -229,7 +235,9 @@ export class LockQueue {
       const { waitsFor } = place.standing
       if (waitsFor === undefined) return
       const followed = place.follow()
+      this.#awake.delete(place)
       const seen = await this.#waitUntilOver(waitsFor, place.revision + 1, limit.signal, followed)
+      this.#awake.add(place)
       const isOver = seen !== 'nothing'
       limit.throwIfEnded()
       if (isOver && waitsFor.isLast === true) place.takeTurn()

@@ -78,7 +78,14 @@ export class Place {
     const place = new Place(store, line, fence, [
       { op: 'range', kvs: last ? [last] : [], count, more: false },
     ])
-    line.admit?.(place.#nearestOf(whole))
+    const first = whole.kvs.slice(0, Math.min(count, 1))
+    line.admit?.({
+      before: first,
+      hasAllBefore: count <= 1,
+      counts: [count],
+      later: [],
+      setting: whole.setting,
+    })
     await place.look(whole)
     return place
   }

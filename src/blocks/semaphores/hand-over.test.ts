@@ -76,6 +76,54 @@ test('a waiter at the front gets its permit without a read, and knows who holds 
     await Promise.allSettled(waiters)
   }))
 
+test.each([[[1, 1, 1, 1, 1]], [[3, 1]], [[1, 2, 2]]])(
+  'waiters for %j permits that are served together go on in their order',
+  (sizes) =>
+    simulate(async (near) => {
+      const app = far(near)
+      const semaphores = new SemaphoreService(app)
+      const limit = sizes.reduce((sum, permits) => sum + permits)
+      const all = await semaphores.acquire('pool', { limit, permits: limit })
+      const order: number[] = []
+      for (const [i, permits] of sizes.entries()) {
+        void semaphores.acquire('pool', { limit, permits }).then(() => order.push(i))
+        await sleep(app.world, 100)
+      }
+      await all.release()
+      await sleep(app.world, 3 * tripMs)
+      expect(order).toEqual([...sizes.keys()])
+    }),
+)
+
+test.each(['one process', 'a process each'])(
+  'a burst with a higher limit gets no permit beyond that of the holders: %s',
+  (from) =>
+    simulate(async (near) => {
+      const app = far(near)
+      const shared = new SemaphoreService(app)
+      for (let i = 0; i < 2; i++) await shared.acquire('pool', { limit: 2 })
+      const callers = Array.from({ length: 30 }, () =>
+        (from === 'one process' ? shared : new SemaphoreService(app)).acquire('pool', { limit: 4 }).then(
+          () => 'held',
+          ({ code }) => code,
+        ),
+      )
+      expect(new Set(await Promise.all(callers))).toEqual(new Set(['conflict']))
+    }),
+)
+
+test('a caller with a wrong limit does not fail the others of its burst', () =>
+  simulate(async (app) => {
+    const semaphores = new SemaphoreService(app)
+    const all = await semaphores.acquire('pool', { limit: 2, permits: 2 })
+    const callers = Promise.allSettled(
+      Array.from({ length: 20 }, (_, i) => semaphores.with('pool', { limit: i === 7 ? 3 : 2 }, () => i)),
+    )
+    await sleep(app.world, 1_000)
+    await all.release()
+    expect((await callers).flatMap(({ status }, i) => (status === 'rejected' ? [i] : []))).toEqual([7])
+  }))
+
 test('callers that arrive together share a read of the line, and still meet its limit', () =>
   simulate(async ({ store, ...app }) => {
     let keysRead = 0

@@ -72,6 +72,10 @@ function permitsOf(parties: readonly Pick<SemaphoreParty, 'entry'>[]): number {
   return parties.reduce((sum, { entry }) => sum + entry.permits, 0)
 }
 
+function partiesBefore({ parties }: SemaphoreState, own: Fence): readonly SemaphoreParty[] {
+  return parties.filter(({ kv }) => kv.createRevision < own.token)
+}
+
 /** The line of a semaphore for one who wants `permits`, and says that the limit is `stated`, if it says so. */
 export function semaphoreLine(name: string, permits: number, stated: number | undefined): Line {
   const span = semaphoreRange(name)
@@ -100,7 +104,13 @@ export function semaphoreLine(name: string, permits: number, stated: number | un
       if (limit === undefined) throw noLimit(what, name)
       if (permits > limit)
         throw invalidArgument('permits', permits, `from 1 to ${limit}, the limit of ${what}`)
-      return standingAt(view, state, own, permits, limit, name)
+      const standing = standingAt(view, state, own, permits, limit, name)
+      // At the end of a long line, `admit` may have seen only callers with the same wrong limit.
+      const isTurn = standing !== undefined && standing.waitsFor === undefined
+      const { limit: inForce = limit } = state
+      if (isTurn && inForce < limit && permitsOf(partiesBefore(state, own)) + permits > inForce)
+        throw limitsConflict(what, name, limit, inForce)
+      return standing
     },
   }
 }
@@ -122,7 +132,7 @@ function standingAt(
   limit: number,
   name: string,
 ): Standing | undefined {
-  const before = state.parties.filter(({ kv }) => kv.createRevision < own.token)
+  const before = partiesBefore(state, own)
   const compare = writtenAt(limitKey(name), state.set?.modRevision ?? 0)
   let taken = 0
   const waiting: KeyValue[] = []
