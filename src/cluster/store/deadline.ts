@@ -53,7 +53,8 @@ export function withDeadline<T>(
   if (Number.isNaN(bound.timeoutMs)) {
     return Promise.reject(invalidArgument('timeoutMs', bound.timeoutMs, 'a number of milliseconds'))
   }
-  const outage = signal?.aborted === true ? undefined : health?.refusal(isWrite, options)
+  if (signal?.aborted === true) return Promise.reject(abortedAtStart(signal.reason))
+  const outage = health?.refusal(isWrite, options)
   if (outage !== undefined) return refuseSoon(world, outage)
   return new Promise<T>((resolve, reject) => {
     let isAbandoned = false
@@ -65,12 +66,6 @@ export function withDeadline<T>(
     }
     const onAbort = (): void => giveUp(endError(bound, 'aborted', 'the call was aborted', signal?.reason))
     const onTimeout = (): void => giveUp(timeoutError(bound))
-    if (signal?.aborted === true) {
-      const cause: unknown = signal.reason
-      return reject(
-        new AlthingError('aborted', 'the call was aborted before it began', { cause, outcome: 'none' }),
-      )
-    }
     const pending = bound.bursts?.begin(options)
     const timer = (pending ?? world.timers).after(bound.timeoutMs, onTimeout, true)
     let unlisten = signal && listenForAbort(signal, onAbort)
@@ -104,6 +99,10 @@ export function withDeadline<T>(
     health?.asked(isWrite, bound.lastError)
     start(settle, pending)
   })
+}
+
+function abortedAtStart(cause: unknown): AlthingError {
+  return new AlthingError('aborted', 'the call was aborted before it began', { cause, outcome: 'none' })
 }
 
 function endError(bound: Bound, code: ErrorCode, message: string, cause?: unknown): AlthingError {
