@@ -201,6 +201,8 @@ describe.skipIf(!hasOpenssl)('a cluster with certificates and access control', (
     const { token = '' } = kept
 
     await expectOwnRights(own, token, cluster.members)
+    // A node logs ten refusals a second, and those above may have used them up.
+    await pause(1_100)
     const asShop = own.as(token)
     const denied = { code: 1, error: 'permission-denied' }
     const commands: [Environment, object, ...string[]][] = [

@@ -96,6 +96,8 @@ const setups: readonly Amendment[] = [
     "old.output.write('late')\n      await expect(old.output.flush())",
     "await expect((async () => (old.output.write('late'), old.output.flush()))())",
   ],
+  // A node logs ten refusals a second, which a fast machine used up before the one that the test looks for.
+  ['processes/access.test.ts', 'const asShop =', 'await pause(1_100); const asShop ='],
   // Tests compare the reported version with this constant.
   ['core/base/version.ts', 'version: string = ', `version: string = '${version}' // `],
   // Skips were reached through a private registry.
