@@ -54,13 +54,16 @@ function ofSources(name: Suite, options: Project['test'] = {}): Project {
 const optimiseLater = process.versions.node.startsWith('20.') ? ['--interrupt-budget=600000'] : []
 
 /**
- * A shared worker imports and compiles each module once, not once for each file.
- * Simulations make many short-lived objects, so a larger young generation saves processor time.
+ * Simulations make many short-lived objects, so a larger young generation saves processor time. Left to itself, V8 sizes it by
+ * the clock, and tests that count promoted bytes would depend on the machine's load.
  */
+const fixedYoungGeneration = ['--min-semi-space-size=64', '--max-semi-space-size=64']
+
+/** A shared worker imports and compiles each module once, not once for each file. */
 const shared = {
   isolate: false,
   pool: sharedPool,
-  execArgv: ['--min-semi-space-size=64', '--max-semi-space-size=64', ...optimiseLater],
+  execArgv: [...fixedYoungGeneration, ...optimiseLater],
 }
 
 export default defineConfig({
@@ -71,7 +74,7 @@ export default defineConfig({
     projects: [
       ofSources('static', shared),
       ofSources('unit', shared),
-      ofSources('unit-isolated'),
+      ofSources('unit-isolated', { execArgv: fixedYoungGeneration }),
       ofSources('simulation', shared),
       // The tests of these two mostly wait: for leases to end, and for connections to come back.
       // They share one thread, so more of them at once would starve each other on a busy machine.
