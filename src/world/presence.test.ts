@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import * as fs from 'node:fs'
 import { createRequire } from 'node:module'
@@ -83,5 +83,25 @@ test("without sockets, a free process id is proof, and a dead process's file goe
   onTestFinished(() => later.mockRestore())
   while ((await presence.check(dead.sign, signal).catch(() => true)) !== undefined)
     await (await presence.announce())?.close()
+  expect(fs.existsSync(file)).toBe(true)
+})
+
+test('a start looks at few of the files that a crash loop has left, and later starts remove them all', async () => {
+  const { presence, folder, file } = await machine(false)
+  const { pid } = spawnSync(process.execPath, ['-e', ''])
+  const left = Array.from({ length: 100 }, (_, i) =>
+    join(folder, `${String(i).padStart(16, '0')}-${'0'.repeat(32)}-${pid}`),
+  )
+  for (const each of left) fs.writeFileSync(each, '')
+  const later = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + 7_200_000)
+  onTestFinished(() => later.mockRestore())
+  const visited = () => left.filter((each) => !fs.statSync(each, { throwIfNoEntry: false })?.mtimeMs).length
+
+  await (await presence.announce())?.close()
+  // A sweep of all files would take fewer turns.
+  for (let turns = 0; turns < 1_000 || visited() === 0; turns++) await fs.promises.lstat(file)
+  expect(visited()).toBeLessThan(left.length / 4)
+
+  while (left.some((each) => fs.existsSync(each))) await (await presence.announce())?.close()
   expect(fs.existsSync(file)).toBe(true)
 })

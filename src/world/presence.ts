@@ -3,7 +3,7 @@
 //
 // On Linux the file is a listening socket. It refuses connections only after its process has ended, in whichever
 // container. Elsewhere a full backlog refuses too, so the file is plain, and its process id must be free.
-import { createHash, randomBytes } from 'node:crypto'
+import { createHash, randomBytes, randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import * as fs from 'node:fs/promises'
 import net from 'node:net'
@@ -15,6 +15,8 @@ import { removeSocket } from './remove-socket.ts'
 const namePattern = /^([0-9a-f]{16})-([0-9a-f]{32})-(\d+)$/
 const pollMs = 1_000
 const keepMs = 3_600_000
+/** Each start adds one file, and removing it takes two visits. So a few visits keep up, however many files a crash loop has left. */
+const visitsPerSweep = 8
 
 export class NodePresence implements Presence {
   readonly #folders: readonly string[]
@@ -104,10 +106,11 @@ export class NodePresence implements Presence {
     return 'secret' in found
   }
 
-  /** A dead process's file is marked first, and removed an hour later. Its successor may need it until then. */
+  /** A dead process's file is marked first, and removed an hour or more later. Its successor may need it until then. */
   async #sweep(folder: string): Promise<void> {
-    for (const name of await namesIn(folder)) {
-      const file = path.join(folder, name)
+    const names = await namesIn(folder)
+    for (let visits = 0; visits < visitsPerSweep && names.length > 0; visits++) {
+      const file = path.join(folder, ...names.splice(randomInt(names.length), 1))
       const { ctimeMs, mtimeMs } = await fs.lstat(file)
       if (Date.now() - ctimeMs < keepMs || !(await this.#isDead(file))) continue
       await (mtimeMs === 0 ? removeSocket(file) : fs.utimes(file, 0, 0))
