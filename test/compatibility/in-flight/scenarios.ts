@@ -1,4 +1,5 @@
 import { diariesIn, dueTimer } from './actors.ts'
+import { openTurn } from './agent-turns.ts'
 import { keptDates } from './dates.ts'
 import { erasure } from './erasure.ts'
 import { keptTypes } from './kept-types.ts'
@@ -38,6 +39,7 @@ export const scenarios: Scenarios = {
   keptTypes,
   liveOutput,
   liveParts,
+  openTurn,
   ownedWork,
   scheduledStarts,
   overduePeriods,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { eventually } from '../../processes/support/eventually.ts'
-import { century, type Scenario, withSetting } from './scenario.ts'
+import { century, type Scenario } from './scenario.ts'
 
 /** A debounced job that still waits. */
 export const debouncedJob: Scenario<string> = {
@@ -21,8 +21,8 @@ export const debouncedJob: Scenario<string> = {
 /** Two dead letters of a topic's group. The replay of the second has been requested. */
 export const topicDeadLetters: Scenario = {
   since: '0.6.0',
-  async begin(recorder, release) {
-    const topic = withSetting(recorder, release, '0.6').topics.open('dead-letters', {
+  async begin({ topics }) {
+    const topic = topics.open('dead-letters', {
       partitions: 1,
       retention: { time: century },
     })
