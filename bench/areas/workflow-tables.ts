@@ -12,7 +12,7 @@ import { onPostgres } from './workflows.ts'
 
 const callers = 32
 const rate = { unit: '1/s', better: 'more' } as const
-const compatibility = '0.6'
+const compatibility = '0.7'
 
 async function startWorker(side: string, url: string): Promise<Disposable> {
   const child = fork(new URL('../workflows/remote-worker.js', import.meta.url), [side, url])

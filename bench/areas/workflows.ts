@@ -87,7 +87,7 @@ async function lateSteps({ transactions }: Althing, waits: boolean, rounds: numb
 
 export async function benchWorkflows(options: BenchOptions, print: Print): Promise<AreaResult> {
   const figures = await onPostgres(async (url) => {
-    await using althing = await open(url, { compatibility: '0.6' })
+    await using althing = await open(url, { compatibility: '0.7' })
     const rates = await besideDbos(althing, url, options)
     return [
       ...rates,
@@ -108,7 +108,7 @@ export async function benchChildWorkflows({ rounds }: BenchOptions, print: Print
   const sized = (count: number) => ({ count, ours: [] as number[], peer: [] as number[] })
   const [few, many] = [sized(500), sized(5_000)]
   await onPostgres(async (url) => {
-    await using althing = await open(url, { compatibility: '0.6' })
+    await using althing = await open(url, { compatibility: '0.7' })
     await using fanOut = await openFanOut(althing, url)
     for (const side of ['ours', 'peer'] as const) {
       await secondsOf(fanOut[side], 2 * few.count)

@@ -19,7 +19,7 @@ export const fleetSides = {
     await counters.host()
     return (caller, turn) => counters.call(keyOf(caller, turn), 'add')
   },
-  workflow: async (url) => ourThreeSteps(await open(url, { compatibility: '0.6' })),
+  workflow: async (url) => ourThreeSteps(await open(url, { compatibility: '0.7' })),
   async add(url) {
     const queue = (await open(url)).queues.open('jobs')
     return () => queue.add({ note })

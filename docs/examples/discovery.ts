@@ -1,7 +1,7 @@
 import { open } from 'althing'
 import { isEligible } from 'althing/coordination'
 
-const althing = await open('memory:', { compatibility: '0.6' })
+const althing = await open('memory:', { compatibility: '0.7' })
 
 const registration = await althing.discovery.register({
   service: 'api',

@@ -4,7 +4,7 @@ import { NestFactory } from '@nestjs/core'
 import { Althing, open } from 'althing'
 import { AlthingModule } from 'althing/nest'
 
-const althing = await open('memory:', { compatibility: '0.6' })
+const althing = await open('memory:', { compatibility: '0.7' })
 
 @Controller()
 class Visits {

@@ -7,7 +7,7 @@ const members = [{ id: 1, address: '127.0.0.1:0' }]
 const node = await openClusterNode({ world, id: 1, clusterId: 'bank', members })
 
 const althing = await open(`althing://${node.address}?shards=accounts&by=range&boundaries=m`, {
-  compatibility: '0.6',
+  compatibility: '0.7',
 })
 await althing.store.transaction().thenPut('ann', 70).thenPut('zoe', 30).commit() // on two shards
 

@@ -1,7 +1,7 @@
 import { open } from 'althing'
 import { retryAfter } from 'althing/messaging'
 
-const althing = await open('memory:', { compatibility: '0.6' })
+const althing = await open('memory:', { compatibility: '0.7' })
 const callModel = async (prompt: string, _signal: AbortSignal) =>
   Response.json({ text: `Re: ${prompt}`, tokens: 1_250 })
 

@@ -19,7 +19,7 @@ await testWorkflow(
     assert.equal(await subscription.result('ada'), 3)
     assert.equal(charges.size, 3)
   },
-  { compatibility: '0.6', crashes: true },
+  { compatibility: '0.7', crashes: true },
 )
 
 const histories: WorkflowHistory[] = []
@@ -33,7 +33,7 @@ await testWorkflow(
     await leave.signal('7', 'decision', true)
     console.log(await leave.result('7'))
   },
-  { compatibility: '0.6' },
+  { compatibility: '0.7' },
 )
 
 async function nextRelease(workflow: WorkflowContext, request: string): Promise<boolean> {
@@ -48,5 +48,5 @@ await testWorkflow(
     const payroll = workflows.open('payroll', payrollOf(workflows.open('payment', payOne)))
     console.log(await payroll.run(1_000))
   },
-  { compatibility: '0.6' },
+  { compatibility: '0.7' },
 )

@@ -179,7 +179,7 @@ interface Observers {
  * @example
  * ```ts
  * import { open } from 'althing'
- * const althing = await open('file:./data', { compatibility: '0.6' })
+ * const althing = await open('file:./data', { compatibility: '0.7' })
  * await althing.store.put('greeting', 'hello')
  * await althing.close()
  * ```

@@ -59,7 +59,7 @@ const migrationRetryMs = 10_000
 /**
  * Creates or migrates the tables of the store, queues, topics and blobs. Run it with a privileged role if the
  * application's role cannot change the schema. It rejects like {@link openPostgresStore}.
- * The tables of workflows are included if they exist, or if `world` has `compatibility: '0.6'`. It never
+ * The tables of workflows are included if they exist, or if `world` has `compatibility: '0.7'`. It never
  * raises the store's format level.
  *
  * @param wait How long to keep trying while a dump or a long transaction locks the tables, before rejecting

@@ -109,7 +109,7 @@ const say = (event: string, fields: object = {}): void => {
 }
 const id = values.id ?? `agora-${process.pid}`
 const althing = await open(values.store, {
-  compatibility: '0.6',
+  compatibility: '0.7',
   // Its work is short, so a quick takeover matters more than outlasting an outage of the store.
   maxOutage: 0,
   ...(values.log === '' ? {} : { log: values.log }),
@@ -129,7 +129,7 @@ const worker = await WorkerServer.start({
   openProfiles:
     profilesUrl === undefined
       ? undefined
-      : async () => (profiles = await open(profilesUrl, { compatibility: '0.6' })),
+      : async () => (profiles = await open(profilesUrl, { compatibility: '0.7' })),
   id,
   host,
   port: Number(port),

@@ -2,7 +2,7 @@
 export const althingUrl = process.env.ALTHING_URL || 'file:./data/store'
 
 /** The release of Althing that this service was written for. Later releases keep its defaults. */
-export const compatibility = '0.6'
+export const compatibility = '0.7'
 
 /** In a container, set HOST=0.0.0.0. */
 export const host = process.env.HOST || '127.0.0.1'

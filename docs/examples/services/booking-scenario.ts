@@ -18,7 +18,7 @@ export async function roomsHaveOneGuest(sim: Sim, isMended: boolean): Promise<vo
     return new Response('sent')
   })
   const main = async () =>
-    createBooking(await open('althing://store:7400', { compatibility: '0.6' }), { isMended })
+    createBooking(await open('althing://store:7400', { compatibility: '0.7' }), { isMended })
   sim.start('hotel-a', main, { host: 'hotel' })
   sim.start('hotel-b', main, { host: 'hotel' })
 

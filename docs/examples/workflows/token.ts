@@ -2,7 +2,7 @@ import assert from 'node:assert'
 import { open } from 'althing'
 import { z } from 'zod'
 
-const althing = await open('memory:', { compatibility: '0.6' })
+const althing = await open('memory:', { compatibility: '0.7' })
 let mail = (_link: string): void => {}
 const mailed = new Promise<string>((resolve) => (mail = resolve))
 

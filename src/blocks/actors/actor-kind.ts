@@ -262,7 +262,7 @@ export function frozenJson<T>(field: string, value: T, dialect: JsonDialect, dep
     throw invalidArgument(
       `a value in ${field}`,
       'a Date',
-      "JSON, unless you pass compatibility: '0.6' or keepDates: true to open()",
+      "JSON, unless you pass compatibility: '0.7' or keepDates: true to open()",
     )
   return Object.freeze(value)
 }

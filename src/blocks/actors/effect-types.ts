@@ -98,7 +98,7 @@ export interface ActorDeadLetter {
   readonly input: string
   /** The error message of the last attempt. */
   readonly error: string
-  /** With `compatibility: '0.6'`, a copy of the error: its class's `name`, its `code`, `status` and `cause`. */
+  /** With `compatibility: '0.7'`, a copy of the error: its class's `name`, its `code`, `status` and `cause`. */
   readonly cause?: StoredError | undefined
   /** The number of attempts. */
   readonly attempts: number

@@ -175,7 +175,7 @@ interface WireError {
   readonly message?: string
   readonly fields?: object
   readonly wish?: RetryWish | undefined
-  /** Under `compatibility: '0.6'`. It adds the class's name, the status and the causes. */
+  /** Under `compatibility: '0.7'`. It adds the class's name, the status and the causes. */
   readonly stored?: StoredError | undefined
 }
 

@@ -90,7 +90,7 @@ export interface CacheOptions<Value> {
   readonly graceFor?: Duration
   /**
    * How long a caller waits for the shared level before it loads the value itself. Default `'5s'`; with
-   * `compatibility: '0.6'`, the default wait ends once the store has answered nothing for half a second.
+   * `compatibility: '0.7'`, the default wait ends once the store has answered nothing for half a second.
    */
   readonly waitTimeout?: Duration
   /**
@@ -213,7 +213,7 @@ export interface Cache<Value> extends AsyncDisposable {
   set(key: string, value: Value, options?: SetOptions & Fenced): Promise<void>
   /**
    * Deletes an entry in all processes, and returns whether it existed. The result of a load in flight is not
-   * cached. With `compatibility: '0.6'`, it returns false during an outage, and the deletion is sent later.
+   * cached. With `compatibility: '0.7'`, it returns false during an outage, and the deletion is sent later.
    */
   delete(key: string, options?: GetOptions & Fenced): Promise<boolean>
   /**

@@ -79,7 +79,7 @@ export interface TaskFailure {
   readonly reason: (typeof failureReasons)[number]
   readonly message: string
   readonly stack?: string
-  /** With `compatibility: '0.6'`, a copy of the error: its class's `name`, its `code`, `status` and `cause`. */
+  /** With `compatibility: '0.7'`, a copy of the error: its class's `name`, its `code`, `status` and `cause`. */
   readonly cause?: StoredError | undefined
 }
 

@@ -9,7 +9,7 @@ import type { StoredError } from '../../core/retries/stored-error.ts'
  * running.
  * - `'skip'` only records their number in the history.
  * - `'run-once'` runs once for all of them, with their number in `run.missed`.
- * - `'run-all'` runs the latest `maxMissed` of them, oldest first. With `compatibility: '0.6'`, later occurrences
+ * - `'run-all'` runs the latest `maxMissed` of them, oldest first. With `compatibility: '0.7'`, later occurrences
  *   queue behind them until the schedule has caught up, whatever its `overlap`.
  */
 export type MissedPolicy = 'skip' | 'run-once' | 'run-all'
@@ -245,6 +245,6 @@ export interface CronRecord {
   readonly result?: string
   /** The run's error message, truncated to 1,000 characters. */
   readonly error?: string
-  /** With `compatibility: '0.6'`, a copy of the error: its class's `name`, its `code`, `status` and `cause`. */
+  /** With `compatibility: '0.7'`, a copy of the error: its class's `name`, its `code`, `status` and `cause`. */
   readonly cause?: StoredError | undefined
 }

@@ -68,7 +68,7 @@ export class CronService extends Service {
 
   /**
    * Registers this instance to run a schedule. The most recently registered options apply to all instances.
-   * With `compatibility: '0.6'`, they apply only while an instance that has them runs.
+   * With `compatibility: '0.7'`, they apply only while an instance that has them runs.
    * It waits through store outages.
    * @throws `conflict` if this instance already registered the name, `invalid-argument`, `aborted` or
    * `closed`.

@@ -42,7 +42,7 @@ export interface JobFailure {
   readonly message: string
   readonly stack?: string | undefined
   readonly worker?: string | undefined
-  /** With `compatibility: '0.6'`, a copy of the error: its class's `name`, its `code`, `status` and `cause`. */
+  /** With `compatibility: '0.7'`, a copy of the error: its class's `name`, its `code`, `status` and `cause`. */
   readonly cause?: StoredError | undefined
 }
 

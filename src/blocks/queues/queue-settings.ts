@@ -51,7 +51,7 @@ export interface QueueSettingsOptions {
     readonly most?: number
     /**
      * Whether a completed job keeps its data, so that a search finds it. Of larger data, it keeps the first
-     * 16,384 characters. It needs `compatibility: '0.5'` or later. Default false, or true with `compatibility: '0.6'`.
+     * 16,384 characters. It needs `compatibility: '0.5'` or later. Default false, or true with `compatibility: '0.7'`.
      */
     readonly data?: Lenient<boolean>
   }

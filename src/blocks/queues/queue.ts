@@ -371,7 +371,7 @@ export class Queue<Payload = unknown, Result = unknown> {
 
   /**
    * Adds a job on a cron schedule or at a fixed interval. It replaces any schedule with this id. Each
-   * occurrence is a separate job with the id `<id>@<time>`. With `compatibility: '0.6'`, call it at every start,
+   * occurrence is a separate job with the id `<id>@<time>`. With `compatibility: '0.7'`, call it at every start,
    * or else set `standalone`.
    *
    * @example

@@ -19,12 +19,12 @@ import { keeps } from '../../core/contracts/compatibility.ts'
 export interface PolicyOptions {
   /**
    * Decides whether an error counts as a failure of the dependency. Default: all but caller errors, such as
-   * `invalid-argument` and `not-found`. With `compatibility: '0.6'`, these include HTTP 4xx, except 408, 409, 425 and 429.
+   * `invalid-argument` and `not-found`. With `compatibility: '0.7'`, these include HTTP 4xx, except 408, 409, 425 and 429.
    */
   readonly isFailure?: (error: unknown) => boolean
   /**
    * Decides whether a result counts as a failure, such as a 503 response. Such results are retried like
-   * errors, and the last one is returned unchanged. With `compatibility: '0.6'`, the default is a response whose status allows a retry.
+   * errors, and the last one is returned unchanged. With `compatibility: '0.7'`, the default is a response whose status allows a retry.
    */
   readonly isBadAnswer?: (answer: unknown) => boolean
 }

@@ -28,7 +28,7 @@ export interface LimitRules {
   readonly shared?: boolean
   /**
    * The fraction of `calls` that each instance may make while the store is unreachable. Zero rejects all
-   * calls. Default 0.1; with `compatibility: '0.6'`, an equal share for each instance that uses the limit.
+   * calls. Default 0.1; with `compatibility: '0.7'`, an equal share for each instance that uses the limit.
    */
   readonly aloneShare?: number
   /** Admits every call while the store is down, slow or full, instead of `aloneShare`. Default false. */

@@ -93,7 +93,7 @@ export class AgoraProcesses {
           '--head-sampling',
           '0.01',
           '--compatibility',
-          '0.6',
+          '0.7',
         ],
       }),
     )

@@ -71,7 +71,7 @@ export function callOptions<Options extends object | undefined>(
 /** Reads an option that release 0.4 ignored in this call. Without the setting it stays ignored, with a warning. */
 export function newOption<Value>(setting: Setting, name: string, given: Value): Value | undefined {
   if (given === undefined || !keeps(setting, 'new-options')) return given
-  warnOnce('ALTHING_NO_EFFECT', name, `${name} has no effect here without compatibility: '0.6'`)
+  warnOnce('ALTHING_NO_EFFECT', name, `${name} has no effect here without compatibility: '0.7'`)
   return undefined
 }
 

@@ -9,7 +9,7 @@ import type { Compatibility, World } from './world.ts'
 export type Behaviour = Readonly<Record<Difference, boolean>>
 
 /** Oldest first. */
-export const releases: readonly Compatibility[] = ['0.1', '0.2', '0.3', '0.4', '0.5', '0.6']
+export const releases: readonly Compatibility[] = ['0.1', '0.2', '0.3', '0.4', '0.5', '0.6', '0.7']
 
 export const newestRelease = releases.at(-1) as Compatibility
 

@@ -46,7 +46,7 @@ export function dialectOf(world: DateSetting): JsonDialect {
   return world.keepDates === true ? dialectsOf(world).dated : dialectFor(world)
 }
 
-/** For the values of other blocks: `base`, with dates under `compatibility: '0.5'`, and with types under `'0.6'`. */
+/** For the values of other blocks: `base`, with dates under `compatibility: '0.5'`, and with types under `'0.7'`. */
 export function dialectFor(world: DateSetting, base: BaseDialect = 'internal'): JsonDialect {
   return dialectsOf(world)[base]
 }
@@ -128,7 +128,7 @@ function warnOfLoss(field: string, { place, shown, allowed }: Misfit): void {
 
 function warnOfDate(place: string): void {
   const advice =
-    "Store a string or a number, or set compatibility: '0.6'. For jobs, workflows and actors, you can pass keepDates: true to open()"
+    "Store a string or a number, or set compatibility: '0.7'. For jobs, workflows and actors, you can pass keepDates: true to open()"
   warnOnce(
     'ALTHING_DATE_AS_TEXT',
     place.replace(/\d+/g, ''),

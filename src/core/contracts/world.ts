@@ -29,7 +29,7 @@ export interface World {
 }
 
 /** The release whose behaviour applies where two releases contradict each other. */
-export type Compatibility = '0.1' | '0.2' | '0.3' | '0.4' | '0.5' | '0.6'
+export type Compatibility = '0.1' | '0.2' | '0.3' | '0.4' | '0.5' | '0.6' | '0.7'
 
 /** @internal Proves to other processes on this machine that a process has ended. */
 export interface Presence {

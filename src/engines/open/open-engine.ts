@@ -40,7 +40,7 @@ export interface EngineOptions extends ClientSecurity {
    */
   readonly logger?: ApplicationLogger
   /**
-   * The release that the program was written for. A new program sets `'0.6'`, which selects the safest defaults.
+   * The release that the program was written for. A new program sets `'0.7'`, which selects the safest defaults.
    * docs/operations/upgrades.md lists the differences. Default: `ALTHING_COMPATIBILITY`, or else `'0.4'`.
    */
   readonly compatibility?: Compatibility

@@ -17,7 +17,7 @@ const instanceOf = ({ schema }: Place): string =>
 export const unseenRestores = {
   message:
     'this PostgreSQL does not reveal every failover or restore, so fencing tokens can repeat after one',
-  advice: "open the store with compatibility: '0.6', which makes tokens skip ahead at each restart",
+  advice: "open the store with compatibility: '0.7', which makes tokens skip ahead at each restart",
 }
 
 /** A pooler makes up the process id that it gives its clients. */

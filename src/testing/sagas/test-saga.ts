@@ -40,7 +40,7 @@ export interface WorkflowTestOptions {
   /** Keeps each `Date` a `Date`, like the same option of `open`. Default false, or true with `compatibility: '0.5'`. */
   readonly keepDates?: boolean
   /**
-   * With `compatibility: '0.6'`, fails the test if a workflow uses a clock, a random number, a timer or I/O outside a
+   * With `compatibility: '0.7'`, fails the test if a workflow uses a clock, a random number, a timer or I/O outside a
    * step. Default true.
    */
   readonly checkDeterminism?: boolean

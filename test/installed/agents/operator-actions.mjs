@@ -13,7 +13,7 @@ const { url } = await startScriptedModel(async function* ({ messages }) {
 Object.assign(process.env, { MODEL_URL: url, MODEL: 'scripted' })
 const { openAgents } = await import('./dist/agents.js')
 const { outputOf } = await import('./dist/turns.js')
-const althing = await open('memory:', { compatibility: '0.6', logger: { log() {} } })
+const althing = await open('memory:', { compatibility: '0.7', logger: { log() {} } })
 const agents = openAgents(althing)
 await agents.host()
 const turns = althing.workflows.open('turn')

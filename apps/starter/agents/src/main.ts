@@ -9,7 +9,7 @@ import { bodyLimit } from 'hono/body-limit'
 import { openAgents } from './agents.ts'
 import { outputOf } from './turns.ts'
 
-const althing = await open(process.env.ALTHING_URL || 'file:./data/store', { compatibility: '0.6' })
+const althing = await open(process.env.ALTHING_URL || 'file:./data/store', { compatibility: '0.7' })
 const agents = openAgents(althing)
 await agents.host()
 

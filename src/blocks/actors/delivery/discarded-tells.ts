@@ -19,7 +19,7 @@ export async function discardTell(turn: Turn, letter: Letter, error: unknown): P
     id: actor.id,
     method,
     isDeadLetter: isKept,
-    hint: "to retry such tells, use compatibility: '0.6' or retry.onThrow",
+    hint: "to retry such tells, use compatibility: '0.7' or retry.onThrow",
   }
   silo.warn('an actor method called by tell() threw; it will not be retried', error, fields, true)
   if (!isKept) return

@@ -50,7 +50,7 @@ const takes = {
 
 const more = `
 Examples:
-  $ althing gateway --service shop --compatibility 0.6
+  $ althing gateway --service shop --compatibility 0.7
   $ althing gateway --routes rules.json --listen 0.0.0.0:443 --cert cert.pem --key key.pem
   $ althing gateway why 5f2a9c01be77-1x
 `

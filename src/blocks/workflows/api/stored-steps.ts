@@ -90,9 +90,11 @@ export interface StoredWorkflows {
   ): TypedWorkflow<Input, Result, Signals>
 }
 
-/** Nothing for a setting that the compiler does not know to be `'0.6'`, such as `any`. */
+/** Nothing for a setting that the compiler does not know to be `'0.6'` or later, such as `any`. */
 export type TypesOfSetting<Setting> = unknown extends Setting
   ? unknown
-  : [Setting, '0.6'] extends ['0.6', Setting]
-    ? { readonly workflows: StoredWorkflows }
-    : unknown
+  : [Setting] extends [never]
+    ? unknown
+    : [Setting] extends ['0.6' | '0.7']
+      ? { readonly workflows: StoredWorkflows }
+      : unknown

@@ -63,7 +63,7 @@ export interface WorkflowStepOptions<Result = unknown> extends StepOptions<Resul
    */
   compensate?(result: Result | undefined, context: CompensationContext): unknown
   /**
-   * An attempt fails after this long without a heartbeat. With `compatibility: '0.6'`, a chunk of its live output
+   * An attempt fails after this long without a heartbeat. With `compatibility: '0.7'`, a chunk of its live output
    * counts as one. If it is set, `timeout` defaults to no limit.
    */
   readonly heartbeatTimeout?: Duration

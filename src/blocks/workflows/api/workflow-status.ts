@@ -52,7 +52,7 @@ export type WorkflowKind = (typeof shownKinds)[number]
 /** The current state of a workflow or transaction. */
 export interface WorkflowStatus extends Pick<RunRecord, 'state' | 'atMs' | 'endMs' | 'error' | 'parked'> {
   /**
-   * What it is. With `compatibility: '0.6'`, `'workflow'` replaces `'saga'`. The type keeps the earlier values, so
+   * What it is. With `compatibility: '0.7'`, `'workflow'` replaces `'saga'`. The type keeps the earlier values, so
    * that earlier programs compile: compare `kind as WorkflowKind`.
    */
   readonly kind: RunRecord['kind']
