@@ -130,12 +130,13 @@ export const menu = {
   faults: { ...ofNodes, page: FaultsView, title: () => t('nav.faults'), isShown: () => isSupervised.value },
 } satisfies Readonly<Record<View, MenuItem>>
 
-/** In the order of the manual's groups, after the cluster's own state. */
+/** The application's work comes first, and then the state of what runs it. */
 export const menuGroups = [
+  ['nav.work', ['workflows', 'queues', 'actors', 'schedules']],
   ['nav.operations', ['overview', 'health', 'alerts', 'members', 'groups', 'versions']],
-  ['nav.coordination', ['locks', 'services', 'schedules']],
+  ['nav.coordination', ['locks', 'services']],
   ['nav.data', ['keys', 'shards', 'caches', 'config', 'files']],
-  ['nav.messaging', ['queues', 'topics', 'streams', 'workflows', 'transactions', 'actors', 'compute']],
+  ['nav.messaging', ['topics', 'streams', 'transactions', 'compute']],
   ['nav.traffic', ['traffic', 'resilience']],
   ['nav.tracing', ['traces', 'latency', 'logs', 'lab', 'faults']],
 ] as const

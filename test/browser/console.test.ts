@@ -260,6 +260,7 @@ test('on a phone the menu says where you are, and a wide table scrolls in itself
   await menu.click()
   const names = await page.getByRole('navigation').getByRole('link').allTextContents()
   const views = names.map((name) => name.replace(/\d[\d,]*$/, '')).filter((name) => name !== 'API reference')
+  expect(views.slice(0, 4)).toEqual(['Workflows', 'Queues', 'Actors', 'Schedules'])
   expect(views).toEqual(expect.arrayContaining(['Overview', 'Locks', 'Traces', 'Logs']))
   await menu.click()
   for (const view of views) {

@@ -5,10 +5,11 @@ export const en = {
   'app.servedBy': 'served by node {node}',
   'app.dismiss': 'Dismiss',
 
+  'nav.work': 'Work',
   'nav.operations': 'Operations',
   'nav.coordination': 'Coordination',
   'nav.data': 'Data',
-  'nav.messaging': 'Jobs and messaging',
+  'nav.messaging': 'Messaging',
   'nav.tracing': 'Tracing and testing',
   'nav.overview': 'Overview',
   'nav.health': 'Health',

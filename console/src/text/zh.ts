@@ -6,10 +6,11 @@ export const zh: Readonly<Record<TextKey, string>> = {
   'app.servedBy': '由节点 {node} 提供',
   'app.dismiss': '关闭',
 
+  'nav.work': '工作',
   'nav.operations': '运维',
   'nav.coordination': '协调',
   'nav.data': '数据',
-  'nav.messaging': '作业与消息',
+  'nav.messaging': '消息',
   'nav.tracing': '追踪与测试',
   'nav.overview': '概览',
   'nav.health': '健康检查',
