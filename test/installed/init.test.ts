@@ -47,7 +47,7 @@ async function installAndTest(folder: string, seeds = ['ALTHING_SEEDS=1']): Prom
   const printed = await run(folder, 'env', ...seeds, 'npm', 'test').catch(({ stdout }) => {
     throw new Error(`npm test fails:\n${stdout}`)
   })
-  expect(printed).toMatch(/pass 6\b/)
+  expect(printed).toMatch(/pass 9\b/)
 }
 
 /** Runs a command that starts the service, in a process group of its own. Resolves when it listens. */

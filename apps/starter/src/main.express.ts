@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net'
 import { open, shutdown } from 'althing'
 import { createMiddleware } from 'althing/express'
 import express from 'express'
-import { isName, notAnItem, notAnOrder, parseOrder } from './order.ts'
+import { isName, notAnItem, notAnOrder, notOpen, parseOrder } from './order.ts'
 import { althingUrl, compatibility, host, port } from './settings.ts'
 import { Shop } from './shop.ts'
 
@@ -20,6 +20,11 @@ app.post('/orders', async (request, response) => {
   if (order === undefined) return response.status(400).json(notAnOrder)
   await shop.place(order)
   return response.status(202).json(order)
+})
+
+app.post('/orders/:id/packed', async ({ params: { id } }, response) => {
+  if (!isName(id) || !(await shop.markPacked(id))) return response.status(404).json(notOpen)
+  return response.status(202).json({ id })
 })
 
 app.get('/sales/:item', async ({ params: { item } }, response) => {

@@ -1,7 +1,7 @@
 import { open, shutdown } from 'althing'
 import { createMiddleware } from 'althing/fastify'
 import { fastify } from 'fastify'
-import { isName, notAnItem, notAnOrder, parseOrder } from './order.ts'
+import { isName, notAnItem, notAnOrder, notOpen, parseOrder } from './order.ts'
 import { althingUrl, compatibility, host, port } from './settings.ts'
 import { Shop } from './shop.ts'
 
@@ -17,6 +17,11 @@ app.post('/orders', async (request, reply) => {
   if (order === undefined) return reply.code(400).send(notAnOrder)
   await shop.place(order)
   return reply.code(202).send(order)
+})
+
+app.post<{ Params: { id: string } }>('/orders/:id/packed', async ({ params: { id } }, reply) => {
+  if (!isName(id) || !(await shop.markPacked(id))) return reply.code(404).send(notOpen)
+  return reply.code(202).send({ id })
 })
 
 app.get<{ Params: { item: string } }>('/sales/:item', async ({ params: { item } }, reply) => {

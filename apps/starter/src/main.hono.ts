@@ -5,7 +5,7 @@ import { open, shutdown } from 'althing'
 import { createMiddleware } from 'althing/hono'
 import { Hono } from 'hono'
 import { bodyLimit } from 'hono/body-limit'
-import { isName, notAnItem, notAnOrder, parseOrder } from './order.ts'
+import { isName, notAnItem, notAnOrder, notOpen, parseOrder } from './order.ts'
 import { althingUrl, compatibility, host, port } from './settings.ts'
 import { Shop } from './shop.ts'
 
@@ -21,6 +21,12 @@ app.post('/orders', bodyLimit({ maxSize: 100_000 }), async (context) => {
   if (order === undefined) return context.json(notAnOrder, 400)
   await shop.place(order)
   return context.json(order, 202)
+})
+
+app.post('/orders/:id/packed', async (context) => {
+  const id = context.req.param('id')
+  if (!isName(id) || !(await shop.markPacked(id))) return context.json(notOpen, 404)
+  return context.json({ id }, 202)
 })
 
 app.get('/sales/:item', async (context) => {

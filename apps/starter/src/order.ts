@@ -10,6 +10,8 @@ export const notAnOrder = {
   error: 'Send JSON with an id and an item of 1 to 100 characters, and a whole quantity from 1 to 1000.',
 }
 
+export const notOpen = { error: 'No open order has this id.' }
+
 export const notAnItem = { error: 'An item has 1 to 100 characters.' }
 
 export function isName(value: unknown): value is string {

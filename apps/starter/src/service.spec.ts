@@ -55,6 +55,11 @@ await test('the service', { timeout: 120_000 }, async (context) => {
     assert.equal((await sales()).sold, 3)
   })
 
+  await context.test('takes the signal that an order is packed', async () => {
+    const pack = async (id: string) => (await fetch(`${url}/orders/${id}/packed`, { method: 'POST' })).status
+    assert.deepEqual([await pack('1'), await pack('unknown')], [202, 404])
+  })
+
   await context.test('refuses a wrong order', async () => {
     assert.equal((await post('{ "id": "2", "item": "apples", "quantity": -1 }')).status, 400)
     assert.equal((await post('{ "id": ')).status, 400)

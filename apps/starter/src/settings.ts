@@ -1,4 +1,4 @@
-/** A folder serves one process. Several instances need a cluster: althing://HOST:PORT,HOST:PORT,HOST:PORT */
+/** A folder serves one process. Several instances share a server, such as postgres://USER:PASSWORD@HOST/DATABASE */
 export const althingUrl = process.env.ALTHING_URL || 'file:./data/store'
 
 /** The release of Althing that this service was written for. Later releases keep its defaults. */

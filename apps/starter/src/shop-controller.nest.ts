@@ -1,5 +1,15 @@
-import { BadRequestException, Body, Controller, Get, HttpCode, Inject, Param, Post } from '@nestjs/common'
-import { isName, notAnItem, notAnOrder, type Order, parseOrder } from './order.ts'
+import {
+  BadRequestException,
+  Body,
+  Controller,
+  Get,
+  HttpCode,
+  Inject,
+  NotFoundException,
+  Param,
+  Post,
+} from '@nestjs/common'
+import { isName, notAnItem, notAnOrder, notOpen, type Order, parseOrder } from './order.ts'
 import { type Sales, Shop } from './shop.ts'
 
 @Controller()
@@ -13,6 +23,13 @@ export class ShopController {
     if (order === undefined) throw new BadRequestException(notAnOrder)
     await this.shop.place(order)
     return order
+  }
+
+  @Post('orders/:id/packed')
+  @HttpCode(202)
+  async markPacked(@Param('id') id: string): Promise<{ id: string }> {
+    if (!isName(id) || !(await this.shop.markPacked(id))) throw new NotFoundException(notOpen)
+    return { id }
   }
 
   @Get('sales/:item')

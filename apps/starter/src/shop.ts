@@ -1,7 +1,9 @@
 // What the service does. It knows nothing of HTTP, so the simulator can run it unchanged.
-import type { Althing } from 'althing'
+import { type Althing, isAlthingError } from 'althing'
 import type { Cache } from 'althing/cache'
 import type { Delivery, Queue } from 'althing/messaging'
+import type { Workflow } from 'althing/workflows'
+import { fulfilment, partners } from './fulfilment.ts'
 import type { Order } from './order.ts'
 
 export interface Sales {
@@ -16,19 +18,32 @@ const soldKey = (item: string) => `shop/sold/${item}`
 
 export class Shop {
   readonly #store: Althing['store']
-  readonly #orders: Queue<Order>
+  readonly #orders: Workflow<Order, void>
+  readonly #bookings: Queue<Order>
   readonly #sales: Cache<Sales>
 
   constructor(althing: Althing) {
     this.#store = althing.store
-    // Orders of one item take turns, over all instances.
-    this.#orders = althing.queues.open('orders', { perKey: { concurrency: 1 } })
+    this.#orders = althing.workflows.open('order', fulfilment(partners))
+    // Bookings of one item take turns, over all instances.
+    this.#bookings = althing.queues.open('bookings', { perKey: { concurrency: 1 } })
     this.#sales = althing.caches.open('sales', { ttl: '1m' })
   }
 
-  /** Resolves when the order is stored as a job. A client that gets no answer can send it again. */
+  /** Resolves when the order is stored. A client that gets no answer can send it again. */
   async place(order: Order): Promise<void> {
-    await this.#orders.add(order, { id: order.id, key: order.item })
+    await this.#orders.start(order, { id: order.id })
+    await this.#bookings.add(order, { id: order.id, key: order.item })
+  }
+
+  /** Lets the order's workflow ship it. False if no such order is open. */
+  async markPacked(id: string): Promise<boolean> {
+    try {
+      return await this.#orders.signal(id, 'packed')
+    } catch (error) {
+      if (isAlthingError(error, 'not-found')) return false
+      throw error
+    }
   }
 
   /** One instance counts, and all share its answer until the next order of this item. */
@@ -41,7 +56,7 @@ export class Shop {
 
   /** Books orders until the process shuts down. */
   startWorker(): void {
-    this.#orders.process((job) => this.#book(job), { concurrency: 10 })
+    this.#bookings.process((job) => this.#book(job), { concurrency: 10 })
   }
 
   /** A job comes again if its worker dies before it has reported the end. So this must be safe to repeat. */

@@ -22,7 +22,7 @@ const takes = {
 } as const
 
 const more = `
-The shop template has a queue worker and a cached endpoint. The agents template
+The shop template has a workflow, a queue worker and a cache. The agents template
 uses Hono, and has chat agents that stream a model's answers to a web page.
 The service gets an archive of this package in vendor/, unless Althing is
 installed in its folder. No file is overwritten.
