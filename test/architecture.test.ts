@@ -15,7 +15,7 @@ import {
 import { nameViolations } from './architecture/names.ts'
 import { repeatedExpectations } from './architecture/repeated-expectations.ts'
 import { isTest, readSources } from './architecture/source-tree.ts'
-import { workflowEngineViolations } from './architecture/workflow-engine.ts'
+import { workflowEngineViolations, workflowFolderViolations } from './architecture/workflow-engine.ts'
 import { machineTraces, trackedFiles } from './architecture/tracked-text.ts'
 
 const library = readSources(['src'])
@@ -44,6 +44,10 @@ describe('the architecture', () => {
 
   test('the workflow engine knows no key, and no commit protocol', () => {
     expect(workflowEngineViolations(library)).toEqual([])
+  })
+
+  test('the folders of workflows form no cycle', () => {
+    expect(workflowFolderViolations(library)).toEqual([])
   })
 
   test('apps use the published exports only', () => {

@@ -60,6 +60,7 @@ export const runtimeFilters = [
   'src/engines/local/',
   'src/blocks/streams/state/',
   'src/blocks/transactions/sql/',
+  'src/blocks/workflows/sql/',
   'src/blocks/althing',
   'test/block-conventions',
   'test/compatibility/',

@@ -52,6 +52,8 @@ function layerOf(file: string): string {
   const [, top = '', , part] = file.split('/')
   if (top !== 'blocks') return top
   if (blockOf(file) === undefined) return 'list'
+  // These adapters need only the store's contract, so they stay as pure as the block itself.
+  if (/^src\/blocks\/workflows\/adapters\/(keys|leveled)\//.test(file)) return 'block'
   return `block/${part}` in mayImport ? `block/${part}` : 'block'
 }
 

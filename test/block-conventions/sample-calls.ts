@@ -3,7 +3,7 @@ import { IncomingMessage, ServerResponse } from 'node:http'
 import { Socket } from 'node:net'
 import ts from 'typescript-5'
 import type { Althing } from '../../src/index.ts'
-import type { SqlDatabase } from '../../src/blocks/transactions/sql/sql-database.ts'
+import type { SqlDatabase } from '../../src/blocks/workflows/sql/sql-database.ts'
 import { type Call, checker } from './public-surface.ts'
 
 const nothing = () => undefined

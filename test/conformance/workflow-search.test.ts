@@ -1,5 +1,5 @@
 import { describe, onTestFinished } from 'vitest'
-import { trustLists } from '../../src/blocks/workflows/storage/keys/run-lists.test-support.ts'
+import { trustLists } from '../../src/blocks/workflows/adapters/keys/run-lists.test-support.ts'
 import { testRunSearch } from '../../src/blocks/workflows/storage/run-search-cases.test-support.ts'
 import { open } from '../../src/index.ts'
 import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'

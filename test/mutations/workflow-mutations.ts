@@ -3,7 +3,7 @@ import type { Mutation } from './mutation.ts'
 export const workflowMutations: readonly Mutation[] = [
   {
     name: 'parked-refund-is-never-retried',
-    file: 'blocks/workflows/engine/lifecycle.ts',
+    file: 'blocks/workflows/model/lifecycle.ts',
     find: 'policy.retriesParked === true',
     replace: 'false',
     source: "a provider's outage may outlast all attempts",
@@ -93,7 +93,7 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'limit-rolls-back',
-    file: 'blocks/workflows/engine/bugs.ts',
+    file: 'blocks/workflows/model/bugs.ts',
     find: 'limitErrors.has(error as object)',
     replace: 'false',
     source: 'a limit of Althing must not undo successful steps',
@@ -111,7 +111,7 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'workflow-retried-step-counts-as-clean',
-    file: 'blocks/workflows/engine/lifecycle.ts',
+    file: 'blocks/workflows/model/lifecycle.ts',
     find: ' && step.attempts === 1',
     replace: '',
     source: 'an earlier attempt may have got through',
@@ -119,7 +119,7 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'workflow-final-step-gives-up',
-    file: 'blocks/workflows/engine/lifecycle.ts',
+    file: 'blocks/workflows/model/lifecycle.ts',
     find: 'work !== step || record.isFinal === true ||',
     replace: 'work !== step ||',
     source: 'past the point of no return, a step must succeed',
@@ -127,7 +127,7 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'workflow-compensation-is-never-parked',
-    file: 'blocks/workflows/engine/lifecycle.ts',
+    file: 'blocks/workflows/model/lifecycle.ts',
     find: "work !== step || record.state === 'running'",
     replace: "record.state === 'running'",
     source: 'an operator must see a compensation that keeps failing',
@@ -135,7 +135,7 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'workflow-stopped-step-parks-rollback',
-    file: 'blocks/workflows/engine/lifecycle.ts',
+    file: 'blocks/workflows/model/lifecycle.ts',
     find: "if (work !== step || record.state === 'running') ",
     replace: '',
     source: 'a rollback does not wait for a step to succeed',
@@ -143,7 +143,7 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'workflow-rollback-stays-parked',
-    file: 'blocks/workflows/engine/lifecycle.ts',
+    file: 'blocks/workflows/model/lifecycle.ts',
     find: 'isFinal: false, parked: undefined',
     replace: 'isFinal: false',
     source: 'a parked workflow can be cancelled',
@@ -151,7 +151,7 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'workflow-final-error-rolls-back',
-    file: 'blocks/workflows/engine/lifecycle.ts',
+    file: 'blocks/workflows/model/lifecycle.ts',
     find: 'if (record.isFinal === true) return\n',
     replace: '',
     source: 'nothing is undone past the point of no return',
@@ -159,7 +159,7 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'workflow-postponement-uses-an-attempt',
-    file: 'blocks/workflows/engine/lifecycle.ts',
+    file: 'blocks/workflows/model/lifecycle.ts',
     find: 'work.failures - (work.uncounted ?? 0)',
     replace: 'work.failures',
     source: 'retryAfter with counts: false',
@@ -167,7 +167,7 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'workflow-sql-step-fails-in-doubt',
-    file: 'blocks/workflows/engine/lifecycle.ts',
+    file: 'blocks/workflows/model/lifecycle.ts',
     find: "lateCommit === 'unchecked'",
     replace: 'false',
     source: 'a failed SQL step must not commit later',
@@ -175,7 +175,7 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'workflow-refused-commit-stays-done',
-    file: 'blocks/workflows/engine/lifecycle.ts',
+    file: 'blocks/workflows/model/lifecycle.ts',
     find: "{ state: 'open', unended }",
     replace: '{ unended }',
     source: 'a result commits with its writes, or not at all',
@@ -183,7 +183,7 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'workflow-tie-goes-unreported',
-    file: 'blocks/workflows/engine/lifecycle.ts',
+    file: 'blocks/workflows/model/lifecycle.ts',
     find: '{ isUnused: true }',
     replace: '{}',
     source: 'a loser that has finished has taken effect',
@@ -191,7 +191,7 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'workflow-retry-keeps-failures',
-    file: 'blocks/workflows/engine/lifecycle.ts',
+    file: 'blocks/workflows/model/lifecycle.ts',
     find: 'record.steps.forEach(resetFailures)',
     replace: '',
     source: "an operator's retry grants new attempts",
@@ -199,7 +199,7 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'workflow-withdrawn-retry-loses-undo',
-    file: 'blocks/workflows/engine/lifecycle.ts',
+    file: 'blocks/workflows/model/lifecycle.ts',
     find: 'undo: attempts === 0 ? undefined : step.undo',
     replace: 'undo: undefined',
     source: 'the earlier attempt still needs its compensation',
@@ -279,7 +279,7 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'workflow-stale-run-resumes',
-    file: 'blocks/workflows/storage/keys/key-run-store.ts',
+    file: 'blocks/workflows/adapters/keys/key-run-store.ts',
     find: 'Buffer.compare(own.kv.value, kv.value) !== 0',
     replace: 'false',
     source: 'another worker may have moved the run',
@@ -288,7 +288,7 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'workflow-stale-pages-are-mixed-in',
-    file: 'blocks/workflows/storage/keys/paged-run.ts',
+    file: 'blocks/workflows/adapters/keys/paged-run.ts',
     find: 'Buffer.compare(last, kvs[0].value) !== 0',
     replace: 'false',
     source: 'a restored store may have other pages',
@@ -297,7 +297,7 @@ export const workflowMutations: readonly Mutation[] = [
   },
   {
     name: 'workflow-shared-write-names-one-mail',
-    file: 'blocks/workflows/storage/queued-jobs.ts',
+    file: 'blocks/workflows/adapters/keys/queued-jobs.ts',
     find: '[first, second].flatMap(',
     replace: '[second].flatMap(',
     source: 'every accepted signal must be read',

@@ -50,7 +50,7 @@ export async function describeRecipesOn(name: string, runner: BedRunner, concurr
     await import('../../src/blocks/resilience/managed-limit.test.ts')
     await import('../../src/blocks/resilience/reservations.test.ts')
     await import('../../src/blocks/transactions/transactions.test.ts')
-    await import('../../src/blocks/workflows/storage/keys/key-run-store.test.ts')
+    await import('../../src/blocks/workflows/adapters/keys/key-run-store.test.ts')
     await import('../../src/core/block/shared-reads.test.ts')
     await import('../../src/blocks/actors/actors.test.ts')
     await import('../../src/blocks/actors/actor-data.test.ts')

@@ -1,8 +1,8 @@
 // The recipes that use workflows, on stores whose runs are in tables.
 import { tmpdir } from 'node:os'
 import { afterAll, describe, expect, test } from 'vitest'
-import { LeveledRunStore } from '../../src/blocks/workflows/storage/leveled-run-store.ts'
-import { QueuedJobs } from '../../src/blocks/workflows/storage/queued-jobs.ts'
+import { LeveledRunStore } from '../../src/blocks/workflows/adapters/leveled/leveled-run-store.ts'
+import { QueuedJobs } from '../../src/blocks/workflows/adapters/keys/queued-jobs.ts'
 import { describeRunStore } from '../../src/blocks/workflows/storage/run-store-cases.test-support.ts'
 import { runRecipesOn, withBed } from '../../src/core/block/test-bed.test-support.ts'
 import { postgresUnavailable } from '../engines/servers/postgres-server.ts'

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
-import type { Saga } from '../../src/blocks/workflows/api/workflow-context.ts'
+import type { Saga } from '../../src/blocks/workflows/engine/workflow-context.ts'
 import { Queue, Worker } from '../../src/compat/bullmq/index.ts'
 import { isModuleLoading } from '../../src/core/base/late-module.ts'
 import { type Althing, open } from '../../src/index.ts'

@@ -1,4 +1,4 @@
-import type { KeyedJobs, Write } from '../../src/blocks/workflows/storage/keys/keyed-jobs.ts'
+import type { KeyedJobs, Write } from '../../src/blocks/workflows/storage/keyed-jobs.ts'
 import type { RunJob, Wake } from '../../src/blocks/workflows/storage/run-jobs.ts'
 import type { RunCommit } from '../../src/blocks/workflows/storage/run-store.ts'
 import type { TableJobs } from '../../src/blocks/workflows/storage/run-tables.ts'

@@ -1,4 +1,4 @@
-import { placeOf, type RunRecord } from '../../src/blocks/workflows/engine/run-record.ts'
+import { placeOf, type RunRecord } from '../../src/blocks/workflows/model/run-record.ts'
 import type { reject, TransactionService } from 'althing/transactions'
 import type { Store } from '../../src/core/contracts/store.ts'
 import type { World } from '../../src/core/contracts/world.ts'
@@ -12,7 +12,7 @@ import { VirtualLoop } from './virtual-loop.ts'
 import type { Workflow } from 'althing/workflows'
 import type { PostgresPlace } from './postgres-place.ts'
 import { Operator } from './operator.ts'
-import { keptSignalsOf } from '../../src/blocks/workflows/storage/keys/run-keys.ts'
+import { keptSignalsOf } from '../../src/blocks/workflows/adapters/keys/run-keys.ts'
 import { recordIn } from '../../src/core/block/key-operations.ts'
 
 /** The exports under test, from this checkout or from an earlier release. */

@@ -23,7 +23,9 @@ export const transactions = {
   },
   data: { transactions: () => transactionInventory },
   movers: { runs: (options: TopicMoverOptions): RunMover => new TableRunMover(options) },
-  formatSteps: { runs: async () => (await import('../workflows/storage/upgrade-runs.ts')).runsToTables },
+  formatSteps: {
+    runs: async () => (await import('../workflows/adapters/leveled/upgrade-runs.ts')).runsToTables,
+  },
   reserve: {
     transactions: {
       inFlight: ['transactions/(open|idempotency/running|branches/undecided)/'],

@@ -1,20 +1,10 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { checkedName } from '../../core/block/names.ts'
-import type { CompensationContext, StepContext, StepOptions } from '../workflows/api/workflow-context.ts'
-import { valueIn } from '../workflows/engine/values.ts'
+import type { ChoreographedStep, StepResults } from '../workflows/api/choreographed-step.ts'
+import type { CompensationContext } from '../workflows/engine/workflow-context.ts'
+import { valueIn } from '../workflows/model/values.ts'
 import type { RunContext } from '../workflows/engine/run-context.ts'
-
-/** The results of the steps so far, by their names. */
-export type StepResults = Readonly<Record<string, unknown>>
-
-/** One service's step in a choreography, a saga whose steps run in different services. */
-export interface ChoreographedStep<Input> extends Omit<StepOptions, 'compensate'> {
-  /** Performs the step. It runs at least once. */
-  run(input: Input, context: StepContext & { readonly results: StepResults }): unknown
-  /** Undoes the step. `results` has no entry for this step if it failed or was interrupted. */
-  compensate?(input: Input, context: StepContext & { readonly results: StepResults }): unknown
-}
 
 /**
  * A step that this service runs in `transactions.choreography`. Its `compensate` function also receives

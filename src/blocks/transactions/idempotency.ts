@@ -15,9 +15,9 @@ import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { digestOf } from '../../core/block/digest.ts'
 import { checkedKey } from '../../core/block/idempotency-key.ts'
-import { jsonText } from '../workflows/engine/json-text.ts'
-import { transactionsPrefix } from '../workflows/storage/keys/run-keys.ts'
-import { valueIn } from '../workflows/engine/values.ts'
+import { jsonText } from '../workflows/model/json-text.ts'
+import { transactionsPrefix } from '../workflows/adapters/keys/run-keys.ts'
+import { valueIn } from '../workflows/model/values.ts'
 
 /** Options for `transactions.once`. */
 export interface OnceOptions {

@@ -13,7 +13,8 @@ export type { BranchWork } from './commit/ledger-participant.ts'
 export type { Branch, Participant } from './commit/participant.ts'
 export type { StoreChanges } from '../workflows/storage/store-changes.ts'
 export type { OnceOptions } from './idempotency.ts'
-export type { ChoreographedStep, StepResults } from './choreography.ts'
+export type { ChoreographedStep } from '../workflows/api/choreographed-step.ts'
+export type { StepResults } from '../workflows/api/choreographed-step.ts'
 export type {
   ChildOptions,
   CompensationContext,
@@ -25,19 +26,20 @@ export type {
   TransactionOptions,
   Update,
   Winner,
-} from '../workflows/api/workflow-context.ts'
-export type { SagaOptions } from '../workflows/api/workflow-options.ts'
+} from '../workflows/engine/workflow-context.ts'
+export type { SagaOptions } from '../workflows/engine/workflow-options.ts'
 export type { TypedSaga, TypedSagaHandle } from '../workflows/api/typed-signals.ts'
-export type { SagaHandle, SignalOptions, StartOptions } from '../workflows/api/workflow.ts'
+export type { SagaHandle, SignalOptions } from '../workflows/api/workflow.ts'
+export type { StartOptions } from '../workflows/commits/start-options.ts'
 export type { SignalOutcome } from '../workflows/engine/signals.ts'
-export type { UnresolvedEffect } from '../workflows/engine/run-record.ts'
-export type { SagaStatus, StepStatus } from '../workflows/api/workflow-status.ts'
+export type { UnresolvedEffect } from '../workflows/model/run-record.ts'
+export type { SagaStatus, StepStatus } from '../workflows/model/workflow-status.ts'
 export type { SagaPage, SagaQuery } from '../workflows/api/workflow-search.ts'
 export type { SagaHistory, StepHistory } from '../workflows/api/workflow-history.ts'
 export type { Unfinished } from '../workflows/api/workflow-search.ts'
 export type { Inbox, InboxOptions } from './sql/inbox.ts'
 export type { SqlTransaction } from '../../core/contracts/sql-transaction.ts'
-export type { IsolationLevel } from './sql/transaction-options.ts'
+export type { IsolationLevel } from '../workflows/sql/transaction-options.ts'
 export type { Outbox } from './sql/outbox.ts'
 export type { OutboxMessage, OutboxSink, RelayOptions } from './sql/relay.ts'
 export {
@@ -48,7 +50,7 @@ export {
   type SqlDatabase,
   type SqlDatabaseOptions,
   sqlite,
-} from './sql/sql-database.ts'
+} from '../workflows/sql/sql-database.ts'
 export {
   type CoordinatorOptions,
   transactionRequirements,

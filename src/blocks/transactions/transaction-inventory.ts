@@ -1,6 +1,6 @@
 import type { BlockData } from '../../core/contracts/block-data.ts'
 import { recordIn } from '../../core/block/key-operations.ts'
-import { movedRun } from '../workflows/storage/keys/move-run.ts'
+import { movedRun } from '../workflows/adapters/keys/move-run.ts'
 import { formatLevelKey } from '../../core/contracts/format-level.ts'
 
 export const transactionInventory: BlockData = {

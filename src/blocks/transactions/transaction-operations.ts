@@ -33,8 +33,8 @@ import {
   runStates,
   stepKinds,
   unresolvedReasons,
-} from '../workflows/engine/run-record.ts'
-import { runActions, type WorkflowStatus, stepStates } from '../workflows/api/workflow-status.ts'
+} from '../workflows/model/run-record.ts'
+import { runActions, type WorkflowStatus, stepStates } from '../workflows/model/workflow-status.ts'
 import type { WorkflowHistory } from '../workflows/api/workflow-history.ts'
 import { listDefinitions } from '../workflows/api/workflow-definitions.ts'
 import { definitionsOperation, kindField } from './definitions-operation.ts'
@@ -46,8 +46,8 @@ import { wasCancelled, wasRefused } from '../workflows/repair/late-requests.ts'
 import { hasFailedParent } from '../workflows/repair/resume.ts'
 import { statusesOf } from '../workflows/api/workflow-search.ts'
 import { engine } from '../workflows/api/workflow-service.ts'
-import { searchStates } from '../workflows/engine/run-states.ts'
-import { maxTags } from '../workflows/engine/run-tags.ts'
+import { searchStates } from '../workflows/model/run-states.ts'
+import { maxTags } from '../workflows/model/run-tags.ts'
 import type { RunStore } from '../workflows/storage/run-store.ts'
 
 export const about = 'find, inspect and repair workflows and transactions'

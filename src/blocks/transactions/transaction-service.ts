@@ -12,14 +12,15 @@ import { relayed } from '../queues/cancelled-ids.ts'
 import type { Queue } from '../queues/queue.ts'
 import { queueRequirements, type QueueServiceOptions } from '../queues/queue-service.ts'
 import { Workflow } from '../workflows/api/workflow.ts'
-import { type WorkflowOptions, workflowOptionNames } from '../workflows/api/workflow-options.ts'
+import { type WorkflowOptions, workflowOptionNames } from '../workflows/engine/workflow-options.ts'
 import { engine, WorkflowService } from '../workflows/api/workflow-service.ts'
-import { queueOf } from '../workflows/engine/run-record.ts'
+import { queueOf } from '../workflows/model/run-record.ts'
 import type { WorkflowDefinition } from '../workflows/engine/workflow-run.ts'
-import type { KeyedJobs } from '../workflows/storage/keys/keyed-jobs.ts'
-import { transactionsPrefix } from '../workflows/storage/keys/run-keys.ts'
+import type { KeyedJobs } from '../workflows/storage/keyed-jobs.ts'
+import { transactionsPrefix } from '../workflows/adapters/keys/run-keys.ts'
 import type { StoreChanges } from '../workflows/storage/store-changes.ts'
-import { checkOrder, choreographed, type OwnStep, type StepResults } from './choreography.ts'
+import { checkOrder, choreographed, type OwnStep } from './choreography.ts'
+import { type StepResults } from '../workflows/api/choreographed-step.ts'
 import {
   checkParticipants,
   checkPayloads,
@@ -37,8 +38,8 @@ import type { Inbox, InboxOptions } from './sql/inbox.ts'
 import { catchUpSequence } from './sql/outbox-sequence.ts'
 import type { Outbox, Running } from './sql/outbox.ts'
 import type { OutboxSink } from './sql/relay.ts'
-import type { SqlDatabase } from './sql/sql-database.ts'
-import { SqlTable, type TableOptions } from './sql/sql-table.ts'
+import type { SqlDatabase } from '../workflows/sql/sql-database.ts'
+import { SqlTable, type TableOptions } from '../workflows/sql/sql-table.ts'
 
 /**
  * The guarantees that transactions require of the engine. They include `durable`, because a lost decision

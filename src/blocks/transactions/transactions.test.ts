@@ -13,7 +13,7 @@ import { QueueService } from '../queues/queue-service.ts'
 import { accountsPrefix, storeBank } from './sim/bank.ts'
 import { commitProtocols } from './commit/coordinator.ts'
 import { expectContract } from './commit/participant-contract.test-support.ts'
-import type { Saga } from '../workflows/api/workflow-context.ts'
+import type { Saga } from '../workflows/engine/workflow-context.ts'
 import { TransactionService } from './transaction-service.ts'
 
 const accountAt =

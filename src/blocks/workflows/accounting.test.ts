@@ -9,11 +9,11 @@ import { replaySaga } from '../../testing/sagas/replay-saga.ts'
 import { testSaga } from '../../testing/sagas/test-saga.ts'
 import { reject } from '../queues/job-errors.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
-import type { Saga } from './api/workflow-context.ts'
-import type { RunRecord } from './engine/run-record.ts'
-import { keys } from './storage/keys/run-keys.ts'
-import { payloadBytesMax } from './engine/values.ts'
-import { indexUpkeep } from './storage/keys/state-index.ts'
+import type { Saga } from './engine/workflow-context.ts'
+import type { RunRecord } from './model/run-record.ts'
+import { keys } from './adapters/keys/run-keys.ts'
+import { payloadBytesMax } from './model/values.ts'
+import { indexUpkeep } from './adapters/keys/state-index.ts'
 
 const tooLarge = 'x'.repeat(payloadBytesMax)
 const circular: Record<string, unknown> = {}

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { replaySaga } from '../../testing/sagas/replay-saga.ts'
 import { testSaga } from '../../testing/sagas/test-saga.ts'
 import { retryAfter } from '../queues/job-errors.ts'
-import type { Saga } from './api/workflow-context.ts'
+import type { Saga } from './engine/workflow-context.ts'
 
 const hourMs = 3_600_000
 

@@ -3,8 +3,8 @@ import { effort, seedsUpTo } from '../../../test/levels/level.ts'
 import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { testWorkflow } from '../../testing/workflows/index.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
-import type { WorkflowContext } from './api/workflow-context.ts'
-import type { WorkflowOptions } from './api/workflow-options.ts'
+import type { WorkflowContext } from './engine/workflow-context.ts'
+import type { WorkflowOptions } from './engine/workflow-options.ts'
 import { firstIdOf, shareKeyOf } from './engine/key-shares.ts'
 
 /** Each run works for a second, and then waits for `go`. */

@@ -1,10 +1,11 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import type { Clock, Random } from '../../core/contracts/world.ts'
-import { History, unstoredRun } from './engine/history.ts'
-import { type AttemptFailure, Lifecycle, type Phase } from './engine/lifecycle.ts'
-import type { Attempts, RunRecord, StepRecord } from './engine/run-record.ts'
-import { statusOf } from './api/workflow-status.ts'
+import { History } from './model/history.ts'
+import { unstoredRun } from './storage/run-store.ts'
+import { type AttemptFailure, Lifecycle, type Phase } from './model/lifecycle.ts'
+import type { Attempts, RunRecord, StepRecord } from './model/run-record.ts'
+import { statusOf } from './model/workflow-status.ts'
 
 const world = { clock: { wallMs: () => 1_000 } as Clock, random: { float: () => 0 } as Random }
 const policy = { attempts: 2, parkAfter: 3, backoff: { minMs: 100, maxMs: 100 } }

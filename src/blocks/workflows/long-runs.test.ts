@@ -6,9 +6,9 @@ import type { KeyValue } from '../../core/contracts/store.ts'
 import { testSaga } from '../../testing/sagas/test-saga.ts'
 import { retryAfter } from '../queues/job-errors.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
-import { headIn, PagedRun } from './storage/keys/paged-run.ts'
-import type { Saga } from './api/workflow-context.ts'
-import { keys } from './storage/keys/run-keys.ts'
+import { headIn, PagedRun } from './adapters/keys/paged-run.ts'
+import type { Saga } from './engine/workflow-context.ts'
+import { keys } from './adapters/keys/run-keys.ts'
 
 const times = <T>(count: number, each: (i: number) => Promise<T>) =>
   Promise.all(Array.from({ length: count }, (_, i) => each(i)))

@@ -5,7 +5,7 @@ import { simulate, sleep as pause } from '../../core/block/test-bed.test-support
 import { reject } from '../../core/retries/retry-errors.ts'
 import { testWorkflow } from '../../testing/workflows/index.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
-import type { WorkflowContext } from './api/workflow-context.ts'
+import type { WorkflowContext } from './engine/workflow-context.ts'
 
 const newest = { compatibility: '0.6' } as const
 const crashing = { ...newest, crashes: true }

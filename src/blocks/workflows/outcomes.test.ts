@@ -4,7 +4,7 @@ import { aborted, simulate, sleep } from '../../core/block/test-bed.test-support
 import { replaySaga } from '../../testing/sagas/replay-saga.ts'
 import { testSaga } from '../../testing/sagas/test-saga.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
-import type { Saga } from './api/workflow-context.ts'
+import type { Saga } from './engine/workflow-context.ts'
 
 test.each([
   ['cancel', 'agent', 100],

@@ -4,7 +4,7 @@ import { type App, simulate, sleep } from '../../core/block/test-bed.test-suppor
 import type { Compatibility } from '../../core/contracts/world.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
-import type { WorkflowContext } from './api/workflow-context.ts'
+import type { WorkflowContext } from './engine/workflow-context.ts'
 
 const minute = 60_000
 type Body = (workflow: WorkflowContext, call: () => void) => Promise<void>

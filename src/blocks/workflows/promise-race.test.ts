@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { simulate, sleep as pause } from '../../core/block/test-bed.test-support.ts'
 import { testWorkflow } from '../../testing/workflows/index.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
-import type { WorkflowContext } from './api/workflow-context.ts'
+import type { WorkflowContext } from './engine/workflow-context.ts'
 
 const paidWithin = (w: WorkflowContext, time: `${number}d`) =>
   Promise.race([w.waitFor('paid'), w.sleep('limit', time)])

@@ -4,10 +4,10 @@ import { keysUnder, simulate, sleep } from '../../core/block/test-bed.test-suppo
 import { replayWorkflow, testWorkflow, type WorkflowTest } from '../../testing/workflows/index.ts'
 import { operations } from '../transactions/transaction-operations.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
-import type { StepContext, WorkflowContext } from './api/workflow-context.ts'
-import { keys } from './storage/keys/run-keys.ts'
+import type { StepContext, WorkflowContext } from './engine/workflow-context.ts'
+import { keys } from './adapters/keys/run-keys.ts'
 import { countFailed } from './repair/late-requests.ts'
-import { KeySearch } from './storage/keys/key-search.ts'
+import { KeySearch } from './adapters/keys/key-search.ts'
 import { reject } from './index.ts'
 
 /** A service that takes effect once for each key. `lookup` fails until it is fixed. */

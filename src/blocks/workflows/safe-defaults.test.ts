@@ -4,7 +4,7 @@ import type { Compatibility } from '../../core/contracts/world.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import { replayWorkflow, testWorkflow } from '../../testing/workflows/index.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
-import type { WorkflowContext } from './api/workflow-context.ts'
+import type { WorkflowContext } from './engine/workflow-context.ts'
 
 const serviceOf = (app: App, compatibility: Compatibility) =>
   new TransactionService({ ...app, world: { ...app.world, compatibility } })

@@ -4,9 +4,9 @@ import { type App, keysUnder, simulate, sleep } from '../../core/block/test-bed.
 import { reject } from '../queues/job-errors.ts'
 import { QueueOverview } from '../queues/queue-overview.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
-import type { Saga } from './api/workflow-context.ts'
-import type { RunRecord } from './engine/run-record.ts'
-import { keys } from './storage/keys/run-keys.ts'
+import type { Saga } from './engine/workflow-context.ts'
+import type { RunRecord } from './model/run-record.ts'
+import { keys } from './adapters/keys/run-keys.ts'
 
 function setUp(app: App) {
   const log: string[] = []

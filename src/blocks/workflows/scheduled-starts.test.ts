@@ -5,10 +5,10 @@ import { testWorkflow } from '../../testing/workflows/index.ts'
 import { QueueKeys } from '../queues/queue-keys.ts'
 import { QueueOverview } from '../queues/queue-overview.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
-import type { WorkflowContext } from './api/workflow-context.ts'
-import type { WorkflowOptions } from './api/workflow-options.ts'
+import type { WorkflowContext } from './engine/workflow-context.ts'
+import type { WorkflowOptions } from './engine/workflow-options.ts'
 import { storeRepeatedStart } from './engine/repeated-start.ts'
-import { newRecord } from './engine/run-start.ts'
+import { newRecord } from './commits/run-start.ts'
 import { engine } from './api/workflow-service.ts'
 
 type Rest = (workflow: WorkflowContext) => Promise<unknown>

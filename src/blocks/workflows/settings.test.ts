@@ -6,7 +6,7 @@ import { testWorkflow } from '../../testing/sagas/test-saga.ts'
 import { plugin } from '../transactions/server/transaction-metrics.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 import { reject } from './index.ts'
-import { keys } from './storage/keys/run-keys.ts'
+import { keys } from './adapters/keys/run-keys.ts'
 
 test.each([
   [undefined, { release: '0.3' }],

@@ -4,7 +4,7 @@ import { replaySaga } from '../../testing/sagas/replay-saga.ts'
 import { testSaga } from '../../testing/sagas/test-saga.ts'
 import { QueueService } from '../queues/queue-service.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
-import type { Saga } from './api/workflow-context.ts'
+import type { Saga } from './engine/workflow-context.ts'
 
 test('sendSignal tells a duplicate from a signal that came too late', () =>
   testSaga(async ({ althing }) => {

@@ -5,7 +5,7 @@ import { untilFired } from '../../core/contracts/waiting.ts'
 import { type SagaTest, testSaga } from '../../testing/sagas/test-saga.ts'
 import { reject } from '../queues/job-errors.ts'
 import type { TransactionService } from '../transactions/transaction-service.ts'
-import type { RunningStep, Saga } from './api/workflow-context.ts'
+import type { RunningStep, Saga } from './engine/workflow-context.ts'
 
 function feature(
   names: string,

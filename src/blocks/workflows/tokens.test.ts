@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
-import type { WorkflowContext } from './api/workflow-context.ts'
+import type { WorkflowContext } from './engine/workflow-context.ts'
 
 type App = Parameters<Parameters<typeof simulate>[0]>[0]
 

@@ -4,7 +4,7 @@ import type { Compatibility } from '../../core/contracts/world.ts'
 import { replayWorkflow } from '../../testing/workflows/index.ts'
 import { actionsText } from '../transactions/format-transactions.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
-import type { WorkflowContext } from './api/workflow-context.ts'
+import type { WorkflowContext } from './engine/workflow-context.ts'
 
 const serviceOf = (app: App, compatibility: Compatibility | undefined) =>
   new TransactionService({ ...app, world: { ...app.world, compatibility } })

@@ -4,8 +4,8 @@ import { keysUnder } from '../../core/block/test-bed.test-support.ts'
 import { replaySaga } from '../../testing/sagas/replay-saga.ts'
 import { type SagaTest, testSaga } from '../../testing/sagas/test-saga.ts'
 import { reject } from '../queues/job-errors.ts'
-import type { Saga } from './api/workflow-context.ts'
-import { keys } from './storage/keys/run-keys.ts'
+import type { Saga } from './engine/workflow-context.ts'
+import { keys } from './adapters/keys/run-keys.ts'
 
 const dayMs = 86_400_000
 

@@ -1,5 +1,5 @@
 import { gateway, type LanguageModel, simulateStreamingMiddleware, type ToolSet, wrapLanguageModel } from 'ai'
-import type { RunningStep } from '../../blocks/workflows/api/workflow-context.ts'
+import type { RunningStep } from '../../blocks/workflows/engine/workflow-context.ts'
 import { LinkedSignal } from '../../core/base/any-signal.ts'
 import { withEffect } from '../../core/block/step-origin.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'

@@ -1,6 +1,6 @@
 import type { LanguageModel, ToolApprovalConfiguration, ToolSet, UIMessageChunk } from 'ai'
 import type { LiveStream } from '../../blocks/bus/live/live-stream.ts'
-import type { RunningStep, WorkflowStepOptions } from '../../blocks/workflows/api/workflow-context.ts'
+import type { RunningStep, WorkflowStepOptions } from '../../blocks/workflows/engine/workflow-context.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'

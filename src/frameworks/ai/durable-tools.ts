@@ -1,5 +1,5 @@
 import type { ToolExecutionOptions, ToolSet, UIMessageChunk } from 'ai'
-import type { RunningStep } from '../../blocks/workflows/api/workflow-context.ts'
+import type { RunningStep } from '../../blocks/workflows/engine/workflow-context.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import { withEffect } from '../../core/block/step-origin.ts'
 import { invalidArgument, isAlthingError } from '../../core/contracts/errors.ts'

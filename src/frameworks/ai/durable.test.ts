@@ -3,7 +3,7 @@ import { generateText, isStepCount, Output, streamText, tool, ToolLoopAgent, typ
 import { expect, expectTypeOf, test } from 'vitest'
 import { z } from 'zod'
 import { effort } from '../../../test/levels/level.ts'
-import type { WorkflowContext } from '../../blocks/workflows/api/workflow-context.ts'
+import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
 import { replayWorkflow } from '../../testing/workflows/index.ts'
 import { durable, type DurableOptions, inWorkflow, readAnswer, stepOf } from './index.ts'
 import { call, callingModel, finish, heardIn, messageOf, modelOf } from './turn-scene.test-support.ts'

@@ -1,6 +1,6 @@
 // The SDK's loop runs as workflow code, and everything that it waits for is a step (docs/decisions/0187-the-ai-sdk-runs-its-own-loop.md).
 import type { PrepareStepFunction, ToolSet } from 'ai'
-import type { WorkflowContext } from '../../blocks/workflows/api/workflow-context.ts'
+import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { durableModel } from './durable-model.ts'
 import { checkOptions, type DurableOptions, type DurableSettings } from './durable-options.ts'

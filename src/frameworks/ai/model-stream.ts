@@ -1,4 +1,4 @@
-import type { RunningStep } from '../../blocks/workflows/api/workflow-context.ts'
+import type { RunningStep } from '../../blocks/workflows/engine/workflow-context.ts'
 import { LinkedSignal } from '../../core/base/any-signal.ts'
 import { isError } from '../../core/base/any-realm.ts'
 import { formatDurationMs } from '../../core/base/duration.ts'

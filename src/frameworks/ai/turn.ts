@@ -1,5 +1,5 @@
 import type { UIMessageChunk } from 'ai'
-import type { RunningStep, WorkflowContext } from '../../blocks/workflows/api/workflow-context.ts'
+import type { RunningStep, WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
 import { digestOf } from '../../core/block/digest.ts'
 import { withEffect } from '../../core/block/step-origin.ts'
 import { ifError, isAlthingError } from '../../core/contracts/errors.ts'

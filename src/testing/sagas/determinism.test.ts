@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { connect, createServer, type AddressInfo } from 'node:net'
 import { once } from 'node:events'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import type { WorkflowContext } from '../../blocks/workflows/api/workflow-context.ts'
+import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
 import { testWorkflow, type WorkflowTestOptions } from './test-saga.ts'
 
 const newest = { compatibility: '0.6' } as const

@@ -1,7 +1,7 @@
 import { queueSettings } from '../../blocks/queues/queue-settings.ts'
-import { readHead } from '../../blocks/workflows/storage/keys/key-run-store.ts'
+import { readHead } from '../../blocks/workflows/adapters/keys/key-run-store.ts'
 import type { TurnLimits, Wake } from '../../blocks/workflows/storage/run-jobs.ts'
-import { hasEnded } from '../../blocks/workflows/engine/run-record.ts'
+import { hasEnded } from '../../blocks/workflows/model/run-record.ts'
 import { grouped } from '../../core/base/grouped.ts'
 import type { Store } from '../../core/contracts/store.ts'
 

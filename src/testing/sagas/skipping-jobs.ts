@@ -1,9 +1,9 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { QueueOverview } from '../../blocks/queues/queue-overview.ts'
-import { sweepRuns } from '../../blocks/workflows/storage/keys/key-run-store.ts'
-import type { KeyedJobs, Write } from '../../blocks/workflows/storage/keys/keyed-jobs.ts'
-import { headIn } from '../../blocks/workflows/storage/keys/paged-run.ts'
-import { keys } from '../../blocks/workflows/storage/keys/run-keys.ts'
+import { sweepRuns } from '../../blocks/workflows/adapters/keys/key-run-store.ts'
+import type { KeyedJobs, Write } from '../../blocks/workflows/storage/keyed-jobs.ts'
+import { headIn } from '../../blocks/workflows/adapters/keys/paged-run.ts'
+import { keys } from '../../blocks/workflows/adapters/keys/run-keys.ts'
 import type {
   DataHandler,
   RepeatedStart,
@@ -12,8 +12,8 @@ import type {
   TurnLimits,
   Wake,
 } from '../../blocks/workflows/storage/run-jobs.ts'
-import { placeOf, type RunRecord } from '../../blocks/workflows/engine/run-record.ts'
-import { type SagaStatus, statusOf } from '../../blocks/workflows/api/workflow-status.ts'
+import { placeOf, type RunRecord } from '../../blocks/workflows/model/run-record.ts'
+import { type SagaStatus, statusOf } from '../../blocks/workflows/model/workflow-status.ts'
 import { Uuids } from '../../blocks/ids/uuids.ts'
 import { textFromBytes } from '../../core/base/bytes.ts'
 import { createDeferred } from '../../core/base/deferred.ts'

@@ -8,7 +8,7 @@ import { Socket } from 'node:net'
 import timers from 'node:timers'
 import timerPromises from 'node:timers/promises'
 import { currentTurn } from '../../blocks/workflows/engine/function-turns.ts'
-import { placeOf } from '../../blocks/workflows/engine/run-record.ts'
+import { placeOf } from '../../blocks/workflows/model/run-record.ts'
 import { callSites } from '../../core/base/call-sites.ts'
 
 const advice = {

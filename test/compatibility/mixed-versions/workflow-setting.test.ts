@@ -5,7 +5,7 @@ import { TransactionService } from '../../../src/blocks/transactions/transaction
 import { reject, type WorkflowContext } from '../../../src/blocks/workflows/index.ts'
 import { simulate, sleep } from '../../../src/core/block/test-bed.test-support.ts'
 import { cachedRelease } from '../../processes/support/previous-release.ts'
-import { keys } from '../../../src/blocks/workflows/storage/keys/run-keys.ts'
+import { keys } from '../../../src/blocks/workflows/adapters/keys/run-keys.ts'
 import { prefixRange } from '../../../src/core/base/bytes.ts'
 import { recordIn } from '../../../src/core/block/key-operations.ts'
 import type { Compatibility } from '../../../src/core/contracts/world.ts'

@@ -1,4 +1,4 @@
-import type { WorkflowKind } from '../../../../src/blocks/workflows/api/workflow-status.ts'
+import type { WorkflowKind } from '../../../../src/blocks/workflows/model/workflow-status.ts'
 
 /** The word depends on the `compatibility` setting of the server. */
 export function isPlainWorkflow(kind: WorkflowKind | undefined): boolean {

@@ -1,4 +1,4 @@
-import type { WorkflowStatus } from '../../../../src/blocks/workflows/api/workflow-status.ts'
+import type { WorkflowStatus } from '../../../../src/blocks/workflows/model/workflow-status.ts'
 import { addressOfSearch, view } from '../../route.ts'
 import { textOfTag } from './run-filters.ts'
 

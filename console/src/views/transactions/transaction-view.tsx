@@ -1,5 +1,5 @@
 import { useCallback, useState } from 'preact/hooks'
-import type { WorkflowStatus } from '../../../../src/blocks/workflows/api/workflow-status.ts'
+import type { WorkflowStatus } from '../../../../src/blocks/workflows/model/workflow-status.ts'
 import type { WorkflowHistory, StepHistory } from '../../../../src/blocks/workflows/api/workflow-history.ts'
 import { blocks } from '../../api/blocks.ts'
 import { usePolled } from '../../live/polled.ts'

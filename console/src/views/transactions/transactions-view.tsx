@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact'
 import { useCallback, useState } from 'preact/hooks'
-import type { WorkflowStatus } from '../../../../src/blocks/workflows/api/workflow-status.ts'
+import type { WorkflowStatus } from '../../../../src/blocks/workflows/model/workflow-status.ts'
 import { blocks, quick } from '../../api/blocks.ts'
 import { usePolled } from '../../live/polled.ts'
 import { ListPanel } from '../../parts/list-panel.tsx'

@@ -4,7 +4,7 @@ import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { wishOf } from '../../queues/job-errors.ts'
 import type { BranchCall } from '../../../protocols/commit/branch-rules.ts'
 import { type Ballot, ballotStep } from '../../../protocols/commit/decision.ts'
-import type { StepContext } from '../../workflows/api/workflow-context.ts'
+import type { StepContext } from '../../workflows/engine/workflow-context.ts'
 import type { RunContext } from '../../workflows/engine/run-context.ts'
 import type { Participant } from './participant.ts'
 

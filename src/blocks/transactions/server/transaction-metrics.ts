@@ -4,9 +4,9 @@ import { type Finding, ok, stuck, stuckFinding, warning } from '../../../server/
 import { counted } from '../../../core/base/counted.ts'
 import { type LeftRun, leftRuns } from '../../workflows/engine/left-runs.ts'
 import { countFailed } from '../../workflows/repair/late-requests.ts'
-import { KeySearch } from '../../workflows/storage/keys/key-search.ts'
-import { LeveledSearch } from '../../workflows/storage/leveled-search.ts'
-import { withRunLevel } from '../../workflows/storage/run-level.ts'
+import { KeySearch } from '../../workflows/adapters/keys/key-search.ts'
+import { LeveledSearch } from '../../workflows/adapters/leveled/leveled-search.ts'
+import { withRunLevel } from '../../workflows/adapters/leveled/run-level.ts'
 import type { RunSearch } from '../../workflows/storage/run-search.ts'
 import { StuckRuns } from './stuck-runs.ts'
 

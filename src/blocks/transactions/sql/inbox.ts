@@ -5,8 +5,8 @@ import { warnOfIgnoredOption } from '../../../core/contracts/known-options.ts'
 import type { SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
 import { digestOf } from '../../../core/block/digest.ts'
 import { checkedKey } from '../../../core/block/idempotency-key.ts'
-import type { SqlTable, TableOptions } from './sql-table.ts'
-import type { SqlTransactionSettings } from './transaction-options.ts'
+import type { SqlTable, TableOptions } from '../../workflows/sql/sql-table.ts'
+import type { SqlTransactionSettings } from '../../workflows/sql/transaction-options.ts'
 
 export interface InboxOptions extends TableOptions {
   /** How long a message is remembered. Default `'7d'`. */

@@ -6,7 +6,7 @@ import { isPermanent, reportFailure } from '../../../core/contracts/background-f
 import type { Store } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { digestOf } from '../../../core/block/digest.ts'
-import { transactionsPrefix } from '../../workflows/storage/keys/run-keys.ts'
+import { transactionsPrefix } from '../../workflows/adapters/keys/run-keys.ts'
 
 const start = '{"id":"'
 const tagPattern = /^outbox:[0-9a-f]{16}$/

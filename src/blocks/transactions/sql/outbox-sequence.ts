@@ -1,5 +1,5 @@
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
-import type { SqlTable } from './sql-table.ts'
+import type { SqlTable } from '../../workflows/sql/sql-table.ts'
 
 const behind = `from (select pg_get_serial_sequence('TABLE', 'seq') as name, max(seq) as highest from TABLE) s
 where highest > coalesce(pg_sequence_last_value(name::regclass), 0)`

@@ -13,7 +13,7 @@ import { currentTraceparent } from '../../../core/messages/message.ts'
 import { digestOf } from '../../../core/block/digest.ts'
 import { type OutboxOwners, tagColumn, withoutTags } from './outbox-owners.ts'
 import { failureIn, type OutboxMessage, type OutboxRow, type RelayOptions } from './relay.ts'
-import { neverMs, type SqlTable } from './sql-table.ts'
+import { neverMs, type SqlTable } from '../../workflows/sql/sql-table.ts'
 import type { StoredError } from '../../../core/retries/stored-error.ts'
 
 /** `lane` is a hash of the key. `due_ms` is the time of the next attempt. */

@@ -5,9 +5,9 @@ import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { BranchState } from '../../../protocols/commit/branch-rules.ts'
 import { fenceKeptMs } from '../commit/ledger-participant.ts'
 import { type Branch, type Participant, refusedCall } from '../commit/participant.ts'
-import { withNesting } from './nested-transactions.ts'
+import { withNesting } from '../../workflows/sql/nested-transactions.ts'
 import { branchColumns, sqlLedger } from './sql-ledger.ts'
-import type { SqlTable } from './sql-table.ts'
+import type { SqlTable } from '../../workflows/sql/sql-table.ts'
 
 /** Prepares that wait for a prepared transaction's rows could take every connection, and leave none for its commit. */
 const lockTimeout = "set local lock_timeout = '2s'"

@@ -21,7 +21,7 @@ import { failureText } from '../../../core/base/failure-text.ts'
 import { withinTime } from '../../../core/block/within-time.ts'
 import { type OutboxOwners, tagColumn, withoutTags } from './outbox-owners.ts'
 import { catchUpSequence } from './outbox-sequence.ts'
-import { neverMs, type SqlTable } from './sql-table.ts'
+import { neverMs, type SqlTable } from '../../workflows/sql/sql-table.ts'
 import { causeField, type StoredError } from '../../../core/retries/stored-error.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
 

@@ -5,7 +5,7 @@ import { bankWork } from '../sim/bank.ts'
 import { expectContract } from '../commit/participant-contract.test-support.ts'
 import { reject, retryAfter } from '../index.ts'
 import type { OutboxMessage } from './relay.ts'
-import type { SqlDatabase } from './sql-database.ts'
+import type { SqlDatabase } from '../../workflows/sql/sql-database.ts'
 
 export async function opened() {
   const althing = await open('memory:', { accept: ['durable'] })

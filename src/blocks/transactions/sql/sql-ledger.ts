@@ -6,7 +6,7 @@ import {
   type LedgerEntry,
   undecidedMax,
 } from '../commit/ledger-participant.ts'
-import { neverMs, type SqlTable } from './sql-table.ts'
+import { neverMs, type SqlTable } from '../../workflows/sql/sql-table.ts'
 
 export const branchColumns = 'id varchar(100) primary key, entry TEXT'
 

@@ -1,6 +1,6 @@
 import { test } from 'vitest'
 import { testSql } from './sql-cases.test-support.ts'
-import { sqlite, type SqliteConnection } from './sql-database.ts'
+import { sqlite, type SqliteConnection } from '../../workflows/sql/sql-database.ts'
 
 const builtIn = process.getBuiltinModule('node:sqlite') as
   | { DatabaseSync: new (path: string) => SqliteConnection }

@@ -6,7 +6,7 @@ import type {
   SchemaOutput,
   StandardSchema,
 } from '../../../core/schemas/standard-schema.ts'
-import type { SqlDatabase } from '../../transactions/sql/sql-database.ts'
+import type { SqlDatabase } from '../sql/sql-database.ts'
 import type { StoreChanges } from '../storage/store-changes.ts'
 import type {
   ContextWith,
@@ -22,8 +22,8 @@ import type {
   TransactionOptions,
   WorkflowContext,
   WorkflowStepOptions,
-} from './workflow-context.ts'
-import type { WorkflowOptions } from './workflow-options.ts'
+} from '../engine/workflow-context.ts'
+import type { WorkflowOptions } from '../engine/workflow-options.ts'
 
 type StepResult<Result> = unknown extends Result
   ? Result

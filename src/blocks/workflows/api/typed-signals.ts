@@ -4,7 +4,7 @@ import type {
   SchemaOutput,
   StandardSchema,
 } from '../../../core/schemas/standard-schema.ts'
-import type { WorkflowContext } from './workflow-context.ts'
+import type { WorkflowContext } from '../engine/workflow-context.ts'
 import type { Workflow, SignalOptions } from './workflow.ts'
 import type { SignalOutcome } from '../engine/signals.ts'
 

@@ -1,11 +1,11 @@
 import { knownVersion } from '../../../core/base/version.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { isOfWorkflow } from '../../queues/queue-keys.ts'
-import type { RunParts } from '../engine/run-parts.ts'
-import { queueOf } from '../engine/run-record.ts'
+import type { RunParts } from '../commits/run-parts.ts'
+import { queueOf } from '../model/run-record.ts'
 import { turnQueueOf } from '../storage/run-jobs.ts'
 import { countedStates, type RunCounts } from '../storage/run-search.ts'
-import { statusOf, worded, type WorkflowStatus } from './workflow-status.ts'
+import { statusOf, worded, type WorkflowStatus } from '../model/workflow-status.ts'
 
 export interface WorkflowWorker {
   readonly program: string

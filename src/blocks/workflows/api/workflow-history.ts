@@ -1,6 +1,6 @@
 import { exactJson } from '../../../core/base/exact-json.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
-import { jsonText } from '../engine/json-text.ts'
+import { jsonText } from '../model/json-text.ts'
 import {
   type Attempts,
   placeOf,
@@ -8,9 +8,9 @@ import {
   type StepRecord,
   type StepTry,
   stepNonceOf,
-} from '../engine/run-record.ts'
-import { valueIn } from '../engine/values.ts'
-import { type WorkflowStatus, statusOf, type StepStatus } from './workflow-status.ts'
+} from '../model/run-record.ts'
+import { valueIn } from '../model/values.ts'
+import { type WorkflowStatus, statusOf, type StepStatus } from '../model/workflow-status.ts'
 
 /** The mark of a date, a buffer or a collection. */
 const typeMark = /(?:Z|Buffer)" ?\t|\[\t/

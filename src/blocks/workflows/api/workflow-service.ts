@@ -16,12 +16,12 @@ import type {
   StandardSchema,
 } from '../../../core/schemas/standard-schema.ts'
 import type { QueueServiceOptions } from '../../queues/queue-service.ts'
-import { inputText } from '../engine/json-text.ts'
-import { placeOf, queueOf } from '../engine/run-record.ts'
+import { inputText } from '../model/json-text.ts'
+import { placeOf, queueOf } from '../model/run-record.ts'
 import { resolveToken, type TokenOutcome } from '../engine/tokens.ts'
-import { valueBytesMax } from '../engine/values.ts'
+import { valueBytesMax } from '../model/values.ts'
 import type { WorkflowDefinition } from '../engine/workflow-run.ts'
-import type { KeyedJobs } from '../storage/keys/keyed-jobs.ts'
+import type { KeyedJobs } from '../storage/keyed-jobs.ts'
 import { lockKeyOf } from '../storage/run-store.ts'
 import type {
   ContextWith,
@@ -31,9 +31,9 @@ import type {
   WorkflowWith,
 } from './typed-signals.ts'
 import { Workflow } from './workflow.ts'
-import type { WorkflowContext } from './workflow-context.ts'
+import type { WorkflowContext } from '../engine/workflow-context.ts'
 import { WorkflowEngine } from './workflow-engine.ts'
-import { workflowDefaults, workflowOptionNames, type WorkflowOptions } from './workflow-options.ts'
+import { workflowDefaults, workflowOptionNames, type WorkflowOptions } from '../engine/workflow-options.ts'
 import {
   type EarlierQuery,
   searchWorkflows,
@@ -42,7 +42,7 @@ import {
   type WorkflowPage,
   type WorkflowQuery,
 } from './workflow-search.ts'
-import type { WorkflowStatus } from './workflow-status.ts'
+import type { WorkflowStatus } from '../model/workflow-status.ts'
 
 /** @internal How commit protocols, choreographies and operations reach the engine of a service. */
 export const engine: unique symbol = Symbol('engine')

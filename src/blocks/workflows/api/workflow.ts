@@ -1,4 +1,3 @@
-import type { Duration } from '../../../core/base/duration.ts'
 import { checkedName, shortText } from '../../../core/block/names.ts'
 import { type Ending, type EndingHook, ownershipIn, workPorts } from '../../../core/block/owned-work.ts'
 import { awaitingPendingStarts, reachingPendingStarts } from '../../../core/block/pending-starts.ts'
@@ -16,9 +15,9 @@ import type { CallOptions, Store, WriteOptions } from '../../../core/contracts/s
 import { abortedError } from '../../../core/contracts/waiting.ts'
 import { checkedKey } from '../../../core/block/idempotency-key.ts'
 import { checkedData } from '../../../core/messages/types/checked-data.ts'
-import { inputText } from '../engine/json-text.ts'
-import type { SqlDatabase } from '../../transactions/sql/sql-database.ts'
-import { endText } from '../engine/ending.ts'
+import { inputText } from '../model/json-text.ts'
+import type { SqlDatabase } from '../sql/sql-database.ts'
+import { endText } from '../commits/ending.ts'
 import { erase } from '../repair/erase.ts'
 import { restart } from '../repair/restart.ts'
 import {
@@ -29,12 +28,12 @@ import {
   type ResumeChoices,
   type RunRecord,
   unknownRun,
-} from '../engine/run-record.ts'
-import { valueBytesMax, valueIn } from '../engine/values.ts'
-import { generatedId, newRecord, type WorkflowForm, workflowForms } from '../engine/run-start.ts'
-import { type WorkflowStatus, statusOf, worded } from './workflow-status.ts'
+} from '../model/run-record.ts'
+import { valueBytesMax, valueIn } from '../model/values.ts'
+import { generatedId, newRecord, type WorkflowForm, workflowForms } from '../commits/run-start.ts'
+import { type WorkflowStatus, statusOf, worded } from '../model/workflow-status.ts'
 import { sendSignal, type Signal, type SignalOutcome } from '../engine/signals.ts'
-import { SqlSteps } from '../storage/sql-steps.ts'
+import { SqlSteps } from '../sql/sql-steps.ts'
 import { stageSignal } from '../engine/staged-signal.ts'
 import { takeStagedStart } from '../engine/staged-start.ts'
 import { cancel, retry, skip, terminate } from '../repair/operator-actions.ts'
@@ -43,7 +42,8 @@ import { historyOf, type WorkflowHistory } from './workflow-history.ts'
 import { sendUpdate, type UpdateParts } from '../engine/updates.ts'
 import { callOptions, type Otherwise } from '../../../core/contracts/call-options.ts'
 import { keeps } from '../../../core/contracts/compatibility.ts'
-import { traceWorkflow } from '../engine/workflow-trace.ts'
+import { traceWorkflow } from '../commits/workflow-trace.ts'
+import type { StartOptions } from '../commits/start-options.ts'
 import type { RerunPlan } from '../repair/rerun.ts'
 import { resume } from '../repair/resume.ts'
 import { awaitResult, type ResultOptions } from '../../../core/block/result-wait.ts'
@@ -54,39 +54,6 @@ import type { RepeatedJob, RepeatOption } from '../../queues/repeats.ts'
 import { type Listing, listing } from '../../../core/contracts/listing.ts'
 import type { RunJobs, Schedules } from '../storage/run-jobs.ts'
 import type { RunHead } from '../storage/run-store.ts'
-
-/** Options for starting a workflow. */
-export interface StartOptions {
-  /**
-   * The workflow's id. Starting again with the same id does nothing while that workflow is stored. Default: a
-   * generated id.
-   */
-  readonly id?: string
-  /** Groups this run with others, such as those of one customer, for `search` and any `perKey` limits. Default: none. */
-  readonly key?: string
-  /** Up to 10 labels by which `search` finds this run, such as `'plan:pro'`. Default: none. */
-  readonly tags?: readonly string[]
-  /** How long to wait before the run may begin. It is stored at once, and takes signals. Default: no delay. */
-  readonly delay?: Duration
-  /** The earliest time at which the run may begin. */
-  readonly at?: Date
-  /** When workers are busy or a key is at its limit, higher values go first. It holds for the whole run and its children. Default 0. */
-  readonly priority?: number
-  /**
-   * Rolls the workflow back unless it has ended or passed its point of no return within this time, counted from
-   * the end of any delay. Default: no limit.
-   */
-  readonly timeout?: Duration
-  /**
-   * How long the workflow's status, result and id are kept after it ends. Default: the definition's `keepFor`, or else
-   * `'1d'`, or `'7d'` with `compatibility: '0.5'`.
-   */
-  readonly keepFor?: Duration
-  /** The name of the hook that is called at each ending of this run. See `Workflow.onEnd`. Default: none. */
-  readonly onEnd?: string
-  /** Cancels the wait of `run`. The workflow itself continues. */
-  readonly signal?: AbortSignal
-}
 
 /** The schedule of `Workflow.repeat`, and the options of each run. Set either `cron` or `every`. */
 export interface RepeatedStartOptions

@@ -4,7 +4,7 @@ import { digestOf } from '../../../core/block/digest.ts'
 import { checkedData } from '../../../core/messages/types/checked-data.ts'
 import type { Call } from './calls.ts'
 import type { Execution } from './execution.ts'
-import type { ChildOptions } from '../api/workflow-context.ts'
+import type { ChildOptions } from './workflow-context.ts'
 import {
   type Child,
   hasEnded,
@@ -13,8 +13,8 @@ import {
   type RunRecord,
   type StepRecord,
   stepKeyOf,
-} from './run-record.ts'
-import { newRecord, startOf, type WorkflowForm } from './run-start.ts'
+} from '../model/run-record.ts'
+import { newRecord, startOf, type WorkflowForm } from '../commits/run-start.ts'
 import { cancelChild } from '../repair/operator-actions.ts'
 import { storedError } from '../../../core/retries/stored-error.ts'
 import { replaceRun } from '../repair/rerun.ts'
@@ -23,7 +23,7 @@ import { isBelow, lineageOf, originOf } from './step-tags.ts'
 import { shareKeyOf } from './key-shares.ts'
 import { keeps } from '../../../core/contracts/compatibility.ts'
 import type { RunCommit } from '../storage/run-store.ts'
-import { endText, joined } from './ending.ts'
+import { endText, joined } from '../commits/ending.ts'
 
 interface ChildStart extends Pick<ChildOptions<never>, 'id' | 'key' | 'tags' | 'timeout'> {
   readonly name: string

@@ -1,7 +1,7 @@
 import type { AsyncContext } from '../../../core/base/async-context.ts'
 import { Activity, type ActivityOptions } from './activity.ts'
 import type { Execution } from './execution.ts'
-import { isWorkflow, type StepRecord } from './run-record.ts'
+import { isWorkflow, type StepRecord } from '../model/run-record.ts'
 
 /** Gives the compensation of a step when it is due; `undefined` if there turns out to be nothing to undo. */
 export type Undo = (step: StepRecord) => ActivityOptions | undefined

@@ -2,9 +2,9 @@
 // So its `timeout` counts from its due time, and only then does it wait for a turn of its key.
 import type { RunJob } from '../storage/run-jobs.ts'
 import type { RunHead } from '../storage/run-store.ts'
-import type { RunParts } from './run-parts.ts'
-import { lostSteps, queuedJob, type RunRecord } from './run-record.ts'
-import { firstWake, timerFor } from './run-start.ts'
+import type { RunParts } from '../commits/run-parts.ts'
+import { lostSteps, queuedJob, type RunRecord } from '../model/run-record.ts'
+import { firstWake, timerFor } from '../commits/run-start.ts'
 
 /** Any job of a delayed run. False: the run has changed meanwhile, so look again. */
 export async function releaseIfDue(

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { Execution } from './execution.ts'
-import { type Attempts, type DrawCounts, type StepRecord, stepNonceOf } from './run-record.ts'
+import { type Attempts, type DrawCounts, type StepRecord, stepNonceOf } from '../model/run-record.ts'
 
 /** The values of `workflow.random` and `workflow.uuid`. A replay skips finished steps, so it must also skip the values that they drew. */
 export class Draws {

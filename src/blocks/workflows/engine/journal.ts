@@ -10,18 +10,18 @@ import type {
   StoredSignal,
   TaskStart,
 } from '../storage/run-store.ts'
-import { hasOpenParent, joined, toParent } from './ending.ts'
-import { History } from './history.ts'
+import { hasOpenParent, joined, toParent } from '../commits/ending.ts'
+import { History } from '../model/history.ts'
 import { firstIdOf } from './key-shares.ts'
-import { Lifecycle } from './lifecycle.ts'
+import { Lifecycle } from '../model/lifecycle.ts'
 import { startNextRun } from './next-run.ts'
-import { RunInbox, updatePrefix } from './run-inbox.ts'
-import type { RunParts } from './run-parts.ts'
-import { type CancelReason, type RunRecord, type UnresolvedEffect } from './run-record.ts'
-import { isFailure } from './run-rules.ts'
-import { successorOf } from './run-start.ts'
-import { alarmingOf, warnOfUnresolved, withUnreadSignal } from './unresolved.ts'
-import { countWorkflow } from './workflow-trace.ts'
+import { RunInbox, updatePrefix } from '../commits/run-inbox.ts'
+import type { RunParts } from '../commits/run-parts.ts'
+import { type CancelReason, type RunRecord, type UnresolvedEffect } from '../model/run-record.ts'
+import { isFailure } from '../model/run-rules.ts'
+import { successorOf } from '../commits/run-start.ts'
+import { alarmingOf, warnOfUnresolved, withUnreadSignal } from '../model/unresolved.ts'
+import { countWorkflow } from '../commits/workflow-trace.ts'
 
 /** `refused`: one of the commit's own conditions did not hold. */
 type Outcome = 'written' | 'refused' | 'cancelled'

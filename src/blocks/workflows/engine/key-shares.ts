@@ -2,8 +2,8 @@
 // lower priority (docs/decisions/0168-repairs-keep-what-was-done.md).
 import { priorityMax } from '../../../core/messages/message.ts'
 import type { RunJob } from '../storage/run-jobs.ts'
-import type { RunParts } from './run-parts.ts'
-import type { RunRecord } from './run-record.ts'
+import type { RunParts } from '../commits/run-parts.ts'
+import type { RunRecord } from '../model/run-record.ts'
 
 const windowMs = 60_000
 const maxKeys = 10_000

@@ -2,8 +2,8 @@
 import { digestOf } from '../../../core/block/digest.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { LeftToOthers } from '../storage/run-jobs.ts'
-import type { RunParts } from './run-parts.ts'
-import { placeOf } from './run-record.ts'
+import type { RunParts } from '../commits/run-parts.ts'
+import { placeOf } from '../model/run-record.ts'
 import type { RunSearch } from '../storage/run-search.ts'
 
 /** The latest run of one name that a worker has put back. */

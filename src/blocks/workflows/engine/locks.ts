@@ -2,8 +2,8 @@ import type { Fence } from '../../../core/block/fencing.ts'
 import { reject } from '../../../core/retries/retry-errors.ts'
 import type { RunCondition } from '../storage/run-store.ts'
 import type { Journal } from './journal.ts'
-import { phaseOf } from './lifecycle.ts'
-import type { RunRecord, StepRecord } from './run-record.ts'
+import { phaseOf } from '../model/lifecycle.ts'
+import type { RunRecord, StepRecord } from '../model/run-record.ts'
 
 /** Locks and runs, which are all checked in one commit. */
 const searchedMax = 64

@@ -1,10 +1,10 @@
 // A `signalWithStart` that a run has accepted but not read acts as if it had come just after that run's end.
 import type { RunCommit, StoredSignal } from '../storage/run-store.ts'
-import { joined } from './ending.ts'
-import { RunInbox } from './run-inbox.ts'
-import type { RunParts } from './run-parts.ts'
-import type { RunRecord } from './run-record.ts'
-import { startingAt } from './run-start.ts'
+import { joined } from '../commits/ending.ts'
+import { RunInbox } from '../commits/run-inbox.ts'
+import type { RunParts } from '../commits/run-parts.ts'
+import type { RunRecord } from '../model/run-record.ts'
+import { startingAt } from '../commits/run-start.ts'
 
 /** Stores the record with its first signal, unless its id is running. */
 export function startWithSignal(

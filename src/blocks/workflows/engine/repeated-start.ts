@@ -1,9 +1,9 @@
 // A schedule is a repeating job of the workflow's queue. Each of its jobs carries the same record, and starts one run from it.
 import { digestOf } from '../../../core/block/digest.ts'
 import type { RepeatedStart } from '../storage/run-jobs.ts'
-import type { RunParts } from './run-parts.ts'
-import { pathOf } from './run-record.ts'
-import { newTurn, startingAt } from './run-start.ts'
+import type { RunParts } from '../commits/run-parts.ts'
+import { pathOf } from '../model/run-record.ts'
+import { newTurn, startingAt } from '../commits/run-start.ts'
 import { storeStagedStart } from './staged-start.ts'
 
 /** The run takes the id of the job. A redelivery derives the same nonce, so it finds the receipt of the first. */

@@ -2,8 +2,8 @@ import { captureContext } from '../../../core/base/async-context.ts'
 import { checkedName } from '../../../core/block/names.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { Journal } from './journal.ts'
-import { expectedRange, type StepRecord } from './run-record.ts'
-import { runWord } from './run-word.ts'
+import { expectedRange, type StepRecord } from '../model/run-record.ts'
+import { runWord } from '../model/run-word.ts'
 
 export const stepsMax = 20_000
 export const pointOfNoReturn = 'pointOfNoReturn'

@@ -8,15 +8,15 @@ import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import { backoffFrom } from '../../queues/queue-settings.ts'
-import { inputText, jsonText } from './json-text.ts'
-import type { SqlDatabase } from '../../transactions/sql/sql-database.ts'
-import { checkedIsolation } from '../../transactions/sql/transaction-options.ts'
+import { inputText, jsonText } from '../model/json-text.ts'
+import type { SqlDatabase } from '../sql/sql-database.ts'
+import { checkedIsolation } from '../sql/transaction-options.ts'
 import { Activity, type ActivityOptions, pauses } from './activity.ts'
 import type { Undo } from './compensations.ts'
 import type { Execution } from './execution.ts'
-import type { StepTraits } from './lifecycle.ts'
+import type { StepTraits } from '../model/lifecycle.ts'
 import { takeLock } from './locks.ts'
-import { updatePrefix } from './run-inbox.ts'
+import { updatePrefix } from '../commits/run-inbox.ts'
 import type {
   ChildOptions,
   ChildWorkflow,
@@ -30,15 +30,15 @@ import type {
   WorkflowTokenOptions,
   Update,
   Winner,
-} from '../api/workflow-context.ts'
-import { payloadBytesMax, valueBytesMax, valueIn } from './values.ts'
-import { workflowForms } from './run-start.ts'
-import { SqlSteps } from '../storage/sql-steps.ts'
+} from './workflow-context.ts'
+import { payloadBytesMax, valueBytesMax, valueIn } from '../model/values.ts'
+import { workflowForms } from '../commits/run-start.ts'
+import { SqlSteps } from '../sql/sql-steps.ts'
 import { storedError } from '../../../core/retries/stored-error.ts'
 import { checkOptionNames } from '../../../core/contracts/call-options.ts'
 import { pointOfNoReturn } from './replay.ts'
 import { lockKeyOf, type RunChange, type UpdateReply } from '../storage/run-store.ts'
-import { placeOf, type RunRecord, stepKeyOf } from './run-record.ts'
+import { placeOf, type RunRecord, stepKeyOf } from '../model/run-record.ts'
 import { type IssuedToken, newToken, TokenWaits } from './tokens.ts'
 import type { ReceivedUpdate } from './updates.ts'
 

@@ -3,9 +3,9 @@ import { followRun, type FollowsRun, type RunOutput, type RunState } from '../..
 import { keeps } from '../../../core/contracts/compatibility.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { RunJob } from '../storage/run-jobs.ts'
-import type { RunParts } from './run-parts.ts'
-import { hasEnded, placeOf, runOutcome, type RunRecord } from './run-record.ts'
-import type { WorkflowForm } from './run-start.ts'
+import type { RunParts } from '../commits/run-parts.ts'
+import { hasEnded, placeOf, runOutcome, type RunRecord } from '../model/run-record.ts'
+import type { WorkflowForm } from '../commits/run-start.ts'
 
 type Task = (job: RunJob) => Promise<void>
 

@@ -4,12 +4,12 @@ import { isAlthingError } from '../../../core/contracts/errors.ts'
 import type { SqlTransaction } from '../../../core/contracts/sql-jobs.ts'
 import type { WriteOptions } from '../../../core/contracts/store.ts'
 import { priorityMax } from '../../../core/messages/message.ts'
-import type { RunParts } from './run-parts.ts'
+import type { RunParts } from '../commits/run-parts.ts'
 import { sendSignal, sentIdOf, type SignalOutcome } from './signals.ts'
 import { receiptOf } from './staged-start.ts'
 import type { RunJobs, StagedJob, StagedSignal } from '../storage/run-jobs.ts'
-import { placeOf, type RunRecord, unknownRun } from './run-record.ts'
-import { awaitsRepair } from './run-rules.ts'
+import { placeOf, type RunRecord, unknownRun } from '../model/run-record.ts'
+import { awaitsRepair } from '../model/run-rules.ts'
 
 /** The outcome is that of the workflow as the transaction sees it, or else as `readLatest` does. Throws `not-found`. */
 export async function stageSignal(

@@ -4,9 +4,9 @@ import { isAlthingError } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { digestOf } from '../../../core/block/digest.ts'
 import { stagedJobOf, type StagedStart } from '../storage/run-jobs.ts'
-import type { RunParts } from './run-parts.ts'
-import { startOf } from './run-start.ts'
-import { joined } from './ending.ts'
+import type { RunParts } from '../commits/run-parts.ts'
+import { startOf } from '../commits/run-start.ts'
+import { joined } from '../commits/ending.ts'
 
 export const dayMs = 86_400_000
 

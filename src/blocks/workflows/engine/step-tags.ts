@@ -1,6 +1,6 @@
 // A tag is `RUN.INDEX.KEY`. In a child, the tags of its ancestors' steps come first, and each tag follows a `>`.
 import type { StepOrigin } from '../../../core/block/step-origin.ts'
-import { type RunRecord, stepKeyOf, stepNonceOf, type StepRecord } from './run-record.ts'
+import { type RunRecord, stepKeyOf, stepNonceOf, type StepRecord } from '../model/run-record.ts'
 
 const maxAncestors = 8
 

@@ -6,10 +6,10 @@ import { ifError } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import type { Call } from './calls.ts'
 import type { Execution } from './execution.ts'
-import type { RunParts } from './run-parts.ts'
-import { pathOf, placeOf, type RunRecord } from './run-record.ts'
+import type { RunParts } from '../commits/run-parts.ts'
+import { pathOf, placeOf, type RunRecord } from '../model/run-record.ts'
 import { sendSignal, sentIdOf } from './signals.ts'
-import { valueIn } from './values.ts'
+import { valueIn } from '../model/values.ts'
 
 /**
  * The outcome of `resolveToken`.

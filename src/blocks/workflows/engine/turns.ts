@@ -2,10 +2,10 @@
 // (docs/decisions/0188-tokens-turns-and-schemas.md).
 import { priorityMax } from '../../../core/messages/message.ts'
 import type { RunHead } from '../storage/run-store.ts'
-import { parkedReason } from './lifecycle.ts'
-import type { RunParts } from './run-parts.ts'
-import { lostSteps, queuedJob, type RunRecord, type StepRecord } from './run-record.ts'
-import { newTurn } from './run-start.ts'
+import { parkedReason } from '../model/lifecycle.ts'
+import type { RunParts } from '../commits/run-parts.ts'
+import { lostSteps, queuedJob, type RunRecord, type StepRecord } from '../model/run-record.ts'
+import { newTurn } from '../commits/run-start.ts'
 
 export const uncountedStates = ['waiting', 'children', 'parked'] as const
 export type UncountedState = (typeof uncountedStates)[number]

@@ -2,9 +2,9 @@ import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { withinTime } from '../../../core/block/within-time.ts'
-import { hasEnded, placeOf, type RunRecord, stepKeyOf } from '../engine/run-record.ts'
+import { hasEnded, placeOf, type RunRecord, stepKeyOf } from '../model/run-record.ts'
 import type { RunStore } from '../storage/run-store.ts'
-import type { SqlSteps } from '../storage/sql-steps.ts'
+import type { SqlSteps } from '../sql/sql-steps.ts'
 
 interface Erasure {
   readonly runs: RunStore

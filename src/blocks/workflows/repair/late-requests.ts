@@ -1,9 +1,9 @@
 // Signals and cancellations that came after a run's failure. They are noted on the run, and expire with it.
 import { isStoreFull } from '../../../core/contracts/store-reserve.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
-import type { RunParts } from '../engine/run-parts.ts'
-import { placeOf, type ResumeChoices } from '../engine/run-record.ts'
-import { awaitsRepair, isFailure } from '../engine/run-rules.ts'
+import type { RunParts } from '../commits/run-parts.ts'
+import { placeOf, type ResumeChoices } from '../model/run-record.ts'
+import { awaitsRepair, isFailure } from '../model/run-rules.ts'
 import type { LateSignal, RunChange, RunHead, RunStore } from '../storage/run-store.ts'
 import type { RunSearch } from '../storage/run-search.ts'
 

@@ -2,12 +2,12 @@
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { inChunks } from '../../../core/messages/in-chunks.ts'
-import { statusOf } from '../api/workflow-status.ts'
-import { hasOpenParent, joined, toParent } from '../engine/ending.ts'
-import { History } from '../engine/history.ts'
-import { Lifecycle } from '../engine/lifecycle.ts'
-import { RunInbox } from '../engine/run-inbox.ts'
-import type { RunParts } from '../engine/run-parts.ts'
+import { statusOf } from '../model/workflow-status.ts'
+import { hasOpenParent, joined, toParent } from '../commits/ending.ts'
+import { History } from '../model/history.ts'
+import { Lifecycle } from '../model/lifecycle.ts'
+import { RunInbox } from '../commits/run-inbox.ts'
+import type { RunParts } from '../commits/run-parts.ts'
 import {
   type CancelReason,
   type Child,
@@ -15,10 +15,10 @@ import {
   mayBeCancelled,
   type RunRecord,
   type StepRecord,
-} from '../engine/run-record.ts'
-import { awaitsRepair } from '../engine/run-rules.ts'
-import { alarmingOf, warnOfUnresolved } from '../engine/unresolved.ts'
-import { countWorkflow } from '../engine/workflow-trace.ts'
+} from '../model/run-record.ts'
+import { awaitsRepair } from '../model/run-rules.ts'
+import { alarmingOf, warnOfUnresolved } from '../model/unresolved.ts'
+import { countWorkflow } from '../commits/workflow-trace.ts'
 import type { RunChange, RunCommit, RunHead } from '../storage/run-store.ts'
 import { noteCancellation, wasCancelled } from './late-requests.ts'
 

@@ -1,9 +1,9 @@
 // What a restart and a resume share: a new record takes the place of the run.
 import type { CallOptions } from '../../../core/contracts/store.ts'
-import { joined } from '../engine/ending.ts'
-import type { RunParts } from '../engine/run-parts.ts'
-import { hasEnded, isDelayed, queuedJob, type RunRecord, stepNonceOf } from '../engine/run-record.ts'
-import { delayedUntil, firstWake, newTurn, successorOf } from '../engine/run-start.ts'
+import { joined } from '../commits/ending.ts'
+import type { RunParts } from '../commits/run-parts.ts'
+import { hasEnded, isDelayed, queuedJob, type RunRecord, stepNonceOf } from '../model/run-record.ts'
+import { delayedUntil, firstWake, newTurn, successorOf } from '../commits/run-start.ts'
 import type { RunCommit, StoredRun } from '../storage/run-store.ts'
 import { repeatRefusedSignals } from './late-requests.ts'
 

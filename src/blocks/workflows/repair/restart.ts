@@ -2,8 +2,8 @@ import { refusal } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { cancelChild, runningChildren, interruptTask, stepNamed } from './operator-actions.ts'
 import { replaceRun, rerunOf, type RerunPlan } from './rerun.ts'
-import type { RunParts } from '../engine/run-parts.ts'
-import { hasEnded, placeOf, type RunRecord, type StepRecord, stepKeyOf } from '../engine/run-record.ts'
+import type { RunParts } from '../commits/run-parts.ts'
+import { hasEnded, placeOf, type RunRecord, type StepRecord, stepKeyOf } from '../model/run-record.ts'
 
 /** Forgets the steps from this one on, and runs them again under new idempotency keys. Their effects are not undone. */
 export async function restart(

@@ -1,10 +1,10 @@
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
-import { Lifecycle } from '../engine/lifecycle.ts'
+import { Lifecycle } from '../model/lifecycle.ts'
 import { retry } from './operator-actions.ts'
 import { replaceRun, rerunOf, type RerunPlan } from './rerun.ts'
 import { resumedSteps } from './resumed-steps.ts'
-import type { RunParts } from '../engine/run-parts.ts'
+import type { RunParts } from '../commits/run-parts.ts'
 import {
   type Child,
   hasEnded,
@@ -13,11 +13,11 @@ import {
   type ResumeChoices,
   type RunRecord,
   stepNonceOf,
-} from '../engine/run-record.ts'
-import { statusOf } from '../api/workflow-status.ts'
-import { alarmingOf } from '../engine/unresolved.ts'
+} from '../model/run-record.ts'
+import { statusOf } from '../model/workflow-status.ts'
+import { alarmingOf } from '../model/unresolved.ts'
 import { refusedSignals } from './late-requests.ts'
-import { History } from '../engine/history.ts'
+import { History } from '../model/history.ts'
 import type { RunStore, StoredRun } from '../storage/run-store.ts'
 
 interface Request {

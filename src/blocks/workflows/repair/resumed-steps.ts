@@ -1,14 +1,14 @@
 // Decides which steps of an ended run a resume repeats (docs/decisions/0143-resume-repeats-what-failed.md). No I/O.
-import { noAttempts } from '../engine/lifecycle.ts'
+import { noAttempts } from '../model/lifecycle.ts'
 import {
   expectedRange,
   type ResumeChoices,
   type RunRecord,
   stepKeyOf,
   type StepRecord,
-} from '../engine/run-record.ts'
+} from '../model/run-record.ts'
 import type { StoredError } from '../../../core/retries/stored-error.ts'
-import { mayHaveEffect } from '../engine/unresolved.ts'
+import { mayHaveEffect } from '../model/unresolved.ts'
 import { updateId } from './erase.ts'
 
 /** `retry`: it did not finish, and goes on under its key. `redo`: its effect is gone, so it gets a new key. */

@@ -10,7 +10,7 @@ import { retryAfter } from '../../../core/retries/retry-errors.ts'
 import type { QueueService } from '../../queues/queue-service.ts'
 import type { JobWorker } from '../../queues/worker.ts'
 import { type RunJob, type TurnLimits, type TurnParts, turnQueueOf } from './run-jobs.ts'
-import { queuedJob, type RunRecord } from '../engine/run-record.ts'
+import { queuedJob, type RunRecord } from '../model/run-record.ts'
 
 /** Without a backoff, the job of a begun run is claimed again before any later job of its key. */
 const turnQueue = { attempts: 1_000, backoff: { first: 0, max: 0 }, results: { max: 0 } }

@@ -4,8 +4,8 @@ import type { World } from '../../../core/contracts/world.ts'
 import { markWrites, noticeWrites, type Work } from '../../queues/endings.ts'
 import { encodeRecord } from '../../queues/job-record.ts'
 import { QueueKeys } from '../../queues/queue-keys.ts'
-import { parkedReason } from '../engine/lifecycle.ts'
-import { placeOf, queueOf, runOutcome, type RunRecord } from '../engine/run-record.ts'
+import { parkedReason } from '../model/lifecycle.ts'
+import { placeOf, queueOf, runOutcome, type RunRecord } from '../model/run-record.ts'
 import { jobKeyOf, type RunJobs } from './run-jobs.ts'
 
 function workOf(path: string, { owner, startedBy }: RunRecord): Work {

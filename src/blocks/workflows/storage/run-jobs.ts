@@ -5,7 +5,7 @@ import type { SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
 import type { CallOptions, Fence, WriteOptions } from '../../../core/contracts/store.ts'
 import type { Queue } from '../../queues/queue.ts'
 import type { QueueSettingsOptions } from '../../queues/queue-settings.ts'
-import type { RunRecord } from '../engine/run-record.ts'
+import type { RunRecord } from '../model/run-record.ts'
 import type { RunCommit, RunStore } from './run-store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 

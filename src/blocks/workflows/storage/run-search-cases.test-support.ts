@@ -3,10 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Althing } from '../../althing.ts'
 import { reject } from '../../queues/job-errors.ts'
-import type { WorkflowContext } from '../api/workflow-context.ts'
+import type { WorkflowContext } from '../engine/workflow-context.ts'
 import type { WorkflowQuery } from '../api/workflow-search.ts'
 import { engine } from '../api/workflow-service.ts'
-import type { WorkflowStatus } from '../api/workflow-status.ts'
+import type { WorkflowStatus } from '../model/workflow-status.ts'
 import { countedStates } from './run-search.ts'
 
 /** Opens an empty store. The case closes it. */

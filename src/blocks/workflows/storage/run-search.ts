@@ -1,6 +1,6 @@
 import type { CallOptions } from '../../../core/contracts/store.ts'
-import type { RunRecord } from '../engine/run-record.ts'
-import type { SearchState } from '../engine/run-states.ts'
+import type { RunRecord } from '../model/run-record.ts'
+import type { SearchState } from '../model/run-states.ts'
 
 export interface FoundRun {
   readonly path: string

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { bytesFromText } from '../../../core/base/bytes.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { type App, sleep, withBed } from '../../../core/block/test-bed.test-support.ts'
-import type { RunEnd, RunRecord, StepRecord } from '../engine/run-record.ts'
+import type { RunEnd, RunRecord, StepRecord } from '../model/run-record.ts'
 import type { RunJob, RunJobs } from './run-jobs.ts'
 import {
   type HeldLock,

@@ -1,12 +1,12 @@
 // Where runs are kept. The engine asks only this contract, and knows no key, revision or table.
 // `run-store-cases.test-support.ts` is its conformance suite.
 //
-//   workflow function -> engine -> RunStore -> keys of any Store (storage/keys)
+//   workflow function -> engine -> RunStore -> keys of any Store (adapters/keys)
 import { keySegment } from '../../../core/block/names.ts'
 import type { SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
 import type { CallOptions, Fence, WriteOptions } from '../../../core/contracts/store.ts'
 import type { DateSetting } from '../../../core/contracts/values.ts'
-import type { CancelReason, RunEnd, RunRecord, StepRecord } from '../engine/run-record.ts'
+import type { CancelReason, RunEnd, RunRecord, StepRecord } from '../model/run-record.ts'
 import type { StoredError } from '../../../core/retries/stored-error.ts'
 import type { RunJob, Wake } from './run-jobs.ts'
 import type { RunSearch } from './run-search.ts'
@@ -245,4 +245,9 @@ export interface RunStore {
 export interface SqlReads {
   record(path: string): Promise<RunRecord | undefined>
   hasReceipt(id: string): Promise<boolean>
+}
+
+/** A run that no store has, for a replay that writes nothing. */
+export function unstoredRun(path: string, record: RunRecord): StoredRun {
+  return { path, record, changed: new Set(), bytes: 0, isLong: false }
 }

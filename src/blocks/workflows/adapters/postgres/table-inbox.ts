@@ -1,6 +1,6 @@
 import { keeps } from '../../../../core/contracts/compatibility.ts'
 import type { CallOptions } from '../../../../core/contracts/store.ts'
-import { placeOf } from '../../engine/run-record.ts'
+import { placeOf } from '../../model/run-record.ts'
 import type { InboxEntry, InboxReader, StoredSignal, TaskStart } from '../../storage/run-store.ts'
 import type { RunCalls } from './run-calls.ts'
 

@@ -12,9 +12,9 @@ import type { CallOptions, Fence, Operation, Store, WriteOptions } from '../../.
 import type { DateSetting } from '../../../../core/contracts/values.ts'
 import { untilAborted } from '../../../../core/contracts/waiting.ts'
 import type { PostgresAccess } from '../../../../engines/postgres/open-postgres-store.ts'
-import { type CancelReason, hasEnded, placeOf, type RunRecord, unknownRun } from '../../engine/run-record.ts'
-import { lockIn } from '../../storage/keys/key-run-store.ts'
-import { transactionsPrefix } from '../../storage/keys/run-keys.ts'
+import { type CancelReason, hasEnded, placeOf, type RunRecord, unknownRun } from '../../model/run-record.ts'
+import { lockIn } from '../keys/key-run-store.ts'
+import { transactionsPrefix } from '../keys/run-keys.ts'
 import type { RunJob, Wake } from '../../storage/run-jobs.ts'
 import type {
   HeldLock,

@@ -5,8 +5,8 @@ import {
   queuedJob,
   type RunRecord,
   type StepRecord,
-} from '../../engine/run-record.ts'
-import { isSettled, rareStatesOf } from '../../engine/run-states.ts'
+} from '../../model/run-record.ts'
+import { isSettled, rareStatesOf } from '../../model/run-states.ts'
 import type { RunHead, StoredRun } from '../../storage/run-store.ts'
 import { shortRunBytes } from './sql/reading.ts'
 import { stateCodes, unresolvedOffset } from './sql/tables.ts'

@@ -1,9 +1,9 @@
 import { keySegment } from '../../../../core/block/names.ts'
 import { invalidArgument } from '../../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../../core/contracts/store.ts'
-import { hasEnded, placeOf } from '../../engine/run-record.ts'
-import { isFailure } from '../../engine/run-rules.ts'
-import type { SearchState } from '../../engine/run-states.ts'
+import { hasEnded, placeOf } from '../../model/run-record.ts'
+import { isFailure } from '../../model/run-rules.ts'
+import type { SearchState } from '../../model/run-states.ts'
 import {
   countedStates,
   type FoundRun,

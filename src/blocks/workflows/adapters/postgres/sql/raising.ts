@@ -11,7 +11,7 @@ import { commitDurably } from '../../../../../engines/postgres/sql/block-terms.t
 import { asOwner } from '../../../../../engines/postgres/sql/flush-marks.ts'
 import { refusingOlderReads } from '../../../../../engines/postgres/sql/older-reads.ts'
 import { queuesPrefix } from '../../../../queues/queue-keys.ts'
-import { keys, transactionsPrefix } from '../../../storage/keys/run-keys.ts'
+import { keys, transactionsPrefix } from '../../keys/run-keys.ts'
 import { lockStore } from './committing.ts'
 import { dataTables } from './tables.ts'
 

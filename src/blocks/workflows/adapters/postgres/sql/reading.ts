@@ -1,6 +1,6 @@
 import type { Place } from '../../../../../engines/postgres/place.ts'
 import { entrySettings, nowMs } from '../../../../../engines/postgres/sql/block-terms.ts'
-import { keys } from '../../../storage/keys/run-keys.ts'
+import { keys } from '../../keys/run-keys.ts'
 import { lastOpenState, signalKinds as kind } from './tables.ts'
 
 /** The head of a run up to this size brings its input, steps and result. */

@@ -1,0 +1,34 @@
+// A failed run's unread signals wait beside its pages for a resume, and expire with them.
+import { digestOf } from '../../../../core/block/digest.ts'
+import { isPresent, putJson, recordIn } from '../../../../core/block/key-operations.ts'
+import { byCreation, readWholeRange } from '../../../../core/block/range-pages.ts'
+import { isStoreFull } from '../../../../core/contracts/store-reserve.ts'
+import type { Compare, Store } from '../../../../core/contracts/store.ts'
+import type { EndRun, RunHead, StoredSignal } from '../../storage/run-store.ts'
+import { putSignal } from './key-inbox.ts'
+import { keptSignalsOf, keys } from './run-keys.ts'
+
+/** Call it before the commit that ends the run. False: there are none, or no room for them. */
+export async function keepSignals(store: Store, { run, unread = [] }: EndRun): Promise<boolean> {
+  const compare = [isPresent(keys.open + run.path)]
+  let hasKept = false
+  try {
+    for (const [id, { signal, value }] of unread) {
+      const key = keptSignalsOf(run.record).key + (id || `signal-${digestOf(signal).slice(0, 32)}`)
+      await store.txn({ compare, then: [putJson(key, { signal, value })] })
+      hasKept = true
+    }
+  } catch (error) {
+    // A run must be able to end in a full store.
+    if (!isStoreFull(error)) throw error
+  }
+  return hasKept
+}
+
+export async function restoreSignals(store: Store, run: RunHead, isUnchanged: Compare): Promise<void> {
+  const range = keptSignalsOf(run.record)
+  for (const kv of byCreation((await readWholeRange(store, range)).kvs)) {
+    const then = putSignal(run.path, kv.key.slice(range.key.length), recordIn<StoredSignal>(kv))
+    await store.txn({ compare: [isUnchanged], then })
+  }
+}

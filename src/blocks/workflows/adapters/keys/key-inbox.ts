@@ -1,0 +1,205 @@
+// An inbox is a key for each entry, in the order of creation, and one key that each of their commits writes.
+import { prefixRange } from '../../../../core/base/bytes.ts'
+import { digestOf } from '../../../../core/block/digest.ts'
+import { deleteKey, isPresent, putJson, recordIn, writtenAt } from '../../../../core/block/key-operations.ts'
+import { byCreation, readWholeRange } from '../../../../core/block/range-pages.ts'
+import type { SharedReads } from '../../../../core/block/shared-reads.ts'
+import type {
+  CallOptions,
+  Compare,
+  KeyValue,
+  Operation,
+  RangeRequest,
+  Store,
+} from '../../../../core/contracts/store.ts'
+import { isLarge } from '../../model/values.ts'
+import type { InboxEntry, InboxReader, StoredSignal, TaskStart } from '../../storage/run-store.ts'
+import type { Write } from '../../storage/keyed-jobs.ts'
+import { keys } from './run-keys.ts'
+import { joinParts, partsOf } from './value-parts.ts'
+
+export interface KeyedSignal extends StoredSignal {
+  /** The id under which the whole of a large entry is stored. */
+  readonly attachment?: string
+}
+
+export interface KeyedTaskStart extends TaskStart {
+  readonly inboxRevision: number
+}
+
+/** A further request costs about as much as reading this many entries again. */
+const entriesPerRequest = 32
+/** Writes of the inbox before its signals are counted. One write may bring dozens. */
+const countedFrom = 16
+const namedBytesMax = 256 * 1024
+
+export const entryKey = (path: string, id: string): string => `${keys.mail}${path}/${id}`
+
+export const inboxRange = (path: string): { key: string; end: string } => prefixRange(entryKey(path, ''))
+
+const attachmentRange = (path: string, id: string): { key: string; end: string } =>
+  prefixRange(`${keys.attachments}${path}/${id}/`)
+
+export function putSignal(path: string, id: string, signal: KeyedSignal): Operation[] {
+  return [putJson(entryKey(path, id), signal), putJson(keys.mailboxes + path, id)]
+}
+
+export function deleteSignal(path: string, id: string, { attachment }: KeyedSignal): Operation[] {
+  const entry = deleteKey(entryKey(path, id))
+  return attachment ? [entry, { op: 'delete', ...attachmentRange(path, attachment) }] : [entry]
+}
+
+export function deleteInbox(path: string): Operation[] {
+  return [
+    deleteKey(keys.signals + path),
+    deleteKey(keys.mailboxes + path),
+    { op: 'delete', ...inboxRange(path) },
+    { op: 'delete', ...prefixRange(`${keys.attachments}${path}/`) },
+  ]
+}
+
+export function needsAttachment({ signal, value = '', start }: StoredSignal): boolean {
+  return isLarge(signal === undefined ? value : (start?.input ?? ''))
+}
+
+/** Stores a large entry in parts. The write that it returns requires that the recipient's end has not deleted them. */
+export async function attachSignal(
+  store: Store,
+  { path, id, signal: whole }: { readonly path: string; readonly id: string; readonly signal: StoredSignal },
+  attachment: string,
+): Promise<Write> {
+  const parts = putParts(path, attachment, whole)
+  const compare = parts.slice(0, 1).map(({ key }) => isPresent(key))
+  for (const [part, put] of parts.entries()) {
+    const guards = [isPresent(keys.open + path), ...(part === 0 ? [] : compare)]
+    const then = [put, putJson(keys.mailboxes + path, 0)]
+    if ((await store.txn({ compare: guards, then })).succeeded) continue
+    compare.push(isPresent(put.key))
+    break
+  }
+  return { compare, then: putSignal(path, id, stubOf(whole, attachment)) }
+}
+
+/** A large entry with its parts, for a store that nobody uses yet. */
+export function putAttached(path: string, id: string, whole: StoredSignal): Operation[] {
+  const attachment = digestOf(id).slice(0, 32)
+  return [...putParts(path, attachment, whole), ...putSignal(path, id, stubOf(whole, attachment))]
+}
+
+function putParts(path: string, attachment: string, whole: StoredSignal): Operation[] {
+  const { key } = attachmentRange(path, attachment)
+  return partsOf(JSON.stringify(whole)).map((part, i) => putJson(key + String(i).padStart(4, '0'), part))
+}
+
+/** An earlier version cannot parse this value, so it leaves the job to another worker. */
+function stubOf({ signal, value = '' }: StoredSignal, attachment: string): KeyedSignal {
+  return { signal, value: signal === undefined ? '@' : value, attachment }
+}
+
+export class KeyInbox implements InboxReader {
+  named = new Map<string, string>()
+  readonly #store: Store
+  readonly #reads: SharedReads
+  readonly #path: string
+  #seenRevision = 0
+  #seenVersion = 0
+  #readRevision = 0
+  #readVersion = 0
+  #namedRevision = 0
+  #namedBytes = 0
+
+  constructor(store: Store, reads: SharedReads, path: string) {
+    this.#store = store
+    this.#reads = reads
+    this.#path = path
+  }
+
+  get exists(): boolean {
+    return this.#seenRevision + this.#namedRevision > 0
+  }
+
+  get isQueued(): boolean {
+    return this.#seenRevision > 0
+  }
+
+  get hasUnread(): boolean {
+    return this.#seenRevision !== this.#readRevision
+  }
+
+  get namedRoom(): number {
+    return namedBytesMax - this.#namedBytes
+  }
+
+  get isUnchanged(): Compare[] {
+    const path = this.#path
+    return [
+      writtenAt(keys.mailboxes + path, this.#seenRevision),
+      writtenAt(keys.signals + path, this.#namedRevision),
+    ]
+  }
+
+  see(task: TaskStart): void {
+    this.#seenRevision = (task as KeyedTaskStart).inboxRevision
+  }
+
+  seeKeys(inbox: KeyValue | undefined, named: KeyValue | undefined): this {
+    this.named = new Map(named && recordIn<[string, string][]>(named))
+    this.#namedRevision = named?.modRevision ?? 0
+    this.#namedBytes = named?.value.length ?? 0
+    this.#seenRevision = inbox?.modRevision ?? 0
+    this.#seenVersion = inbox?.version ?? 0
+    return this
+  }
+
+  putNamed(name: string, value: string): Write {
+    const key = keys.signals + this.#path
+    const then = [putJson(key, [...new Map(this.named).set(name, value)])]
+    return { compare: [writtenAt(key, this.#namedRevision)], then }
+  }
+
+  async holds(count: number, options?: CallOptions): Promise<boolean> {
+    if (this.#seenVersion < countedFrom) return false
+    const range = { ...prefixRange(entryKey(this.#path, 'signal-')), countOnly: true }
+    return (await this.#store.range(range, options)).count >= count
+  }
+
+  async read(heldCount: number, isKnown: (id: string) => boolean): Promise<InboxEntry[]> {
+    const [path, entries] = [this.#path, [] as InboxEntry[]]
+    const [inbox, named] = await this.#reads.read([keys.mailboxes + path, keys.signals + path])
+    if (inbox !== undefined && inbox.modRevision !== this.#readRevision) {
+      const prefix = entryKey(path, '')
+      const ids = (await this.#newIds(inbox, Math.ceil(heldCount / entriesPerRequest))) ?? ['']
+      const reads = [...ids].map((id) => readWholeRange(this.#store, prefixRange(prefix + id)))
+      for (const kv of byCreation((await Promise.all(reads)).flatMap(({ kvs }) => kvs))) {
+        const id = kv.key.slice(prefix.length)
+        if (!isKnown(id)) entries.push([id, await this.#unpack(recordIn(kv))])
+      }
+      this.#readVersion = inbox.version
+    }
+    this.#readRevision = this.seeKeys(inbox, named).#seenRevision
+    return entries
+  }
+
+  /** Each write of the inbox names its entries, but those of 0.3 hold only 0. Undefined if it is better to read all. */
+  async #newIds(inbox: KeyValue, max: number): Promise<Set<string> | undefined> {
+    if (inbox.version - this.#readVersion > max) return undefined
+    const ids = new Set<string>()
+    let write: KeyValue | undefined = inbox
+    while (write !== undefined && write.version > this.#readVersion) {
+      for (const id of [recordIn<unknown>(write)].flat())
+        if (typeof id !== 'string' || ids.add(id).size > max) return undefined
+      if (write.version === this.#readVersion + 1) return ids
+      const before: RangeRequest = { key: write.key, revision: write.modRevision - 1 }
+      // The history may be compacted.
+      write = (await this.#store.range(before).catch(() => undefined))?.kvs[0]
+    }
+    return undefined
+  }
+
+  async #unpack(signal: KeyedSignal): Promise<KeyedSignal> {
+    const { attachment } = signal
+    if (attachment === undefined) return signal
+    const { kvs } = await readWholeRange(this.#store, attachmentRange(this.#path, attachment))
+    return { ...(JSON.parse(joinParts(kvs)) as StoredSignal), attachment }
+  }
+}

@@ -1,0 +1,274 @@
+// One page of a search. It takes candidates from the narrowest list that it has, and judges their records.
+//
+// A short list is read whole and sorted, whatever its own order. A long one is walked, and must have the page's order.
+import { prefixRange } from '../../../../core/base/bytes.ts'
+import { keySegment } from '../../../../core/block/names.ts'
+import { keysIn } from '../../../../core/block/range-pages.ts'
+import { invalidArgument } from '../../../../core/contracts/errors.ts'
+import type { CallOptions, Store } from '../../../../core/contracts/store.ts'
+import { storedSegments } from '../../../../core/messages/stored-names.ts'
+import { isRare, type RareState, type SearchState } from '../../model/run-states.ts'
+import type { FoundRun, RunPage, RunQuery } from '../../storage/run-search.ts'
+import { inRounds } from './in-rounds.ts'
+import { headIn, readHeads, readRuns } from './paged-run.ts'
+import { keys } from './run-keys.ts'
+import { entryIn, type Label, labelsOf, listOf, type Place, timeOf } from './run-lists.ts'
+import { builtIndexes } from './state-index.ts'
+
+/** A candidate. Its position is also the cursor after it: `PLACE/PATH` or `newest/TIME/PATH`. */
+interface Row {
+  readonly position: string
+  /** Absent if its entry is stale. */
+  readonly run: FoundRun | undefined
+}
+
+type Rows = AsyncGenerator<readonly Row[]>
+
+const batchSize = 500
+/** Of one page. */
+const batchesMax = 40
+const shortList = 250
+/** Open runs have no list in start order, since each would pay two more writes. So more of them are sorted. */
+const shortPlace = 1_000
+const endedStates: readonly SearchState[] = ['completed', 'aborted', 'failed', 'terminated', 'unresolved']
+const cursorForms = { byPath: /^(open|ended)\/[!-~]+$/, newest: /^newest\/[\da-z]{9}\/[!-.0-~]+\/[!-.0-~]+$/ }
+
+function placeOfState(state: SearchState): Place {
+  return endedStates.includes(state) ? 'ended' : 'open'
+}
+
+export class KeyPage {
+  readonly #store: Store
+  readonly #query: RunQuery
+  readonly #call: CallOptions
+  /** `NAME/`, or empty for all names. */
+  readonly #own: string
+  readonly #places: readonly Place[]
+  readonly #labels: readonly Label[]
+  /** The state, if it has lists. */
+  readonly #listed: RareState | 'failed' | undefined
+  #batches = 0
+  /** In start order: the last position that has been judged. */
+  #before: string | undefined
+
+  /** Throws `invalid-argument`. */
+  constructor(store: Store, query: RunQuery, call: CallOptions) {
+    const { name, state, cursor, order = 'byPath' } = query
+    this.#store = store
+    this.#query = query
+    this.#call = call
+    this.#before = cursor
+    this.#own = name === undefined ? '' : `${keySegment('name', name)}/`
+    this.#places = state === undefined ? ['open', 'ended'] : [placeOfState(state)]
+    this.#labels = labelsOf(query)
+    this.#listed = state === 'failed' || isRare(state) ? state : undefined
+    if (cursor !== undefined && !cursorForms[order].test(cursor))
+      throw invalidArgument('cursor', cursor, 'the cursor of an earlier page in the same order')
+  }
+
+  async read(): Promise<RunPage> {
+    const query = this.#query
+    const runs: FoundRun[] = []
+    for await (const rows of query.order === 'newest' ? this.#newest() : this.#byPath()) {
+      this.#batches += 1
+      for (const row of rows) {
+        if (row.run !== undefined && query.matches(row.run.record)) runs.push(row.run)
+        if (runs.length === query.limit || (this.#batches >= batchesMax && row === rows.at(-1)))
+          return { runs, cursor: row.position }
+      }
+    }
+    return { runs }
+  }
+
+  /** Unfinished runs first, then by name and id. */
+  async *#byPath(): Rows {
+    const [label] = this.#labels
+    const built = (label ?? this.#listed) && (await builtIndexes(this.#store, this.#call))
+    const hasLists = label !== undefined && built?.hasLists === true
+    const entries = hasLists ? ((await this.#shortLabelList()) ?? (await this.#family(label))) : undefined
+    const paths = entries && [...new Set(entries.map((key) => entryIn(key).path))].sort()
+    const index = built?.hasStates === true ? this.#stateIndex() : undefined
+    const [, after, afterPath = ''] = /^(\w+)\/(.+)$/.exec(this.#query.cursor ?? '') ?? []
+    for (const place of this.#places) {
+      if (after === 'ended' && place === 'open') continue
+      const from = after === place ? `${afterPath}\0` : ''
+      if (paths === undefined)
+        yield* this.#walk(place, index ?? (hasLists ? listOf(place, label) : keys[place]), from)
+      else
+        for (const some of this.#inBatches(paths.filter((path) => path >= from)))
+          yield await this.#rowsIn(place, some)
+    }
+  }
+
+  async *#newest(): Rows {
+    if (!(await builtIndexes(this.#store, this.#call)).hasLists) return yield await this.#scanned()
+    const entries = await this.#shortLabelList()
+    if (entries !== undefined) {
+      const positions = entries.map(positionOfEntry).filter((each) => this.#isAhead(each))
+      for (const some of this.#inBatches(positions.sort().reverse())) yield await this.#rowsAt(some)
+      return
+    }
+    const walk = this.#walkBack(listOf(this.#listed ?? 'any', this.#labels[0]))
+    if (this.#listed === undefined) {
+      // The newest runs of any state often fill the page.
+      const first = await walk.next()
+      if (first.done === true) return
+      yield first.value
+    }
+    const paths = await this.#shortStateList()
+    if (paths === undefined) return yield* walk
+    yield this.#newestOf(await this.#records(paths))
+  }
+
+  /** The lists of any state go first, since they stay right when a worker of an earlier release ends a run. */
+  async #shortLabelList(): Promise<string[] | undefined> {
+    for (const state of this.#listed ? (['any', this.#listed] as const) : (['any'] as const))
+      for (const label of this.#labels) {
+        const entries = await this.#short(listOf(state, label), shortList)
+        if (entries !== undefined) return entries
+      }
+    return undefined
+  }
+
+  /** The paths of a short list that is in path order, and has all runs in the query's state. */
+  async #shortStateList(): Promise<string[] | undefined> {
+    if (this.#query.state === undefined) return undefined
+    const [place, label] = [this.#places[0] as Place, this.#labels.find(({ hasPlaces }) => hasPlaces)]
+    const list = this.#stateIndex() ?? (label === undefined ? keys[place] : listOf(place, label))
+    const entries = await this.#short(list, this.#listed || place === 'ended' ? shortList : shortPlace)
+    return entries?.map((key) => key.slice(list.length))
+  }
+
+  /** A parent has no list in path order, so all its entries are sorted. */
+  async #family(label: Label): Promise<string[] | undefined> {
+    if (label.hasPlaces) return undefined
+    const range = prefixRange(listOf(this.#listed ?? 'any', label) + this.#own)
+    const entries: string[] = []
+    for await (const { key } of keysIn(this.#store, range, this.#call)) entries.push(key)
+    return entries
+  }
+
+  #stateIndex(): string | undefined {
+    return this.#listed && `${keys.index}${this.#listed === 'failed' ? 'aborted' : this.#listed}/`
+  }
+
+  async #short(list: string, limit: number): Promise<string[] | undefined> {
+    const range = { ...prefixRange(list + this.#own), limit, keysOnly: true, skipCount: true }
+    const { kvs, more } = await this.#store.range(range, this.#call)
+    return more ? undefined : kvs.map(({ key }) => key)
+  }
+
+  /** A list in path order, or the records themselves. */
+  async *#walk(place: Place, list: string, from: string): Rows {
+    const range = prefixRange(list + this.#own)
+    const isRecords = list === keys[place]
+    for (let key = list + from > range.key ? list + from : range.key, more = key < range.end; more; ) {
+      const limit = this.#size()
+      const page = await this.#store.range({ key, end: range.end, limit, skipCount: true }, this.#call)
+      const paths = page.kvs.map((kv) => kv.key.slice(list.length))
+      if (paths.length === 0) return
+      yield isRecords
+        ? page.kvs.map((kv, i) => ({ position: `${place}/${paths[i]}`, run: headIn(kv) }))
+        : await this.#rowsIn(place, paths)
+      key = `${list}${paths.at(-1)}\0`
+      more = page.more
+    }
+  }
+
+  /** A list in start order, from its end. Each name has its own part of the list, and those are merged. */
+  async *#walkBack(list: string): Rows {
+    let names =
+      this.#own === '' ? await storedSegments(this.#store, list, this.#call) : [this.#own.slice(0, -1)]
+    while (names.length > 0) {
+      const limit = this.#size()
+      const parts = await inRounds(names, (name) => this.#lastOf(list, name, limit))
+      const positions = parts.flat().sort().reverse()
+      const taken = positions.slice(0, limit)
+      this.#before = taken.at(-1)
+      if (taken.length > 0) yield await this.#rowsAt(taken)
+      if (positions.length < limit) return
+      names = names.filter((_, i) => parts[i]?.length !== 0)
+    }
+  }
+
+  async #lastOf(list: string, name: string, limit: number): Promise<string[]> {
+    const [own, { fromMs, toMs }] = [`${list}${name}/`, this.#query.started]
+    const key = own + timeOf(fromMs)
+    let { end } = prefixRange(`${own}${timeOf(toMs)}/`)
+    if (this.#before !== undefined) {
+      // Runs of one millisecond are in descending order of their paths.
+      const [, time, otherName, id] = this.#before.split('/')
+      const tied = `${own}${time}/`
+      const bound =
+        otherName === name ? tied + id : `${name}/` < `${otherName}/` ? prefixRange(tied).end : tied
+      if (bound < end) end = bound
+    }
+    if (end <= key) return []
+    const range = { key, end, limit, order: 'descending', keysOnly: true, skipCount: true } as const
+    return (await this.#store.range(range, this.#call)).kvs.map((kv) => positionOfEntry(kv.key))
+  }
+
+  /** Without lists, any record may be the newest. */
+  async #scanned(): Promise<readonly Row[]> {
+    let newest: readonly Row[] = []
+    for (const place of this.#places)
+      for await (const rows of this.#walk(place, keys[place], '')) {
+        this.#batches = 1
+        newest = this.#newestOf([...newest, ...rows].map(({ run }) => run))
+      }
+    return newest
+  }
+
+  /** A run that has ended between two reads counts once, as the later one saw it. */
+  #newestOf(runs: readonly (FoundRun | undefined)[]): Row[] {
+    const matching = runs.flatMap((run) => (run && this.#query.matches(run.record) ? run : []))
+    return [...new Map(matching.map((run) => [positionOfRun(run), run]))]
+      .map(([position, run]) => ({ position, run }))
+      .filter(({ position }) => this.#isAhead(position))
+      .sort((a, b) => (a.position < b.position ? 1 : -1))
+      .slice(0, this.#query.limit)
+  }
+
+  #isAhead(position: string): boolean {
+    return this.#before === undefined || position < this.#before
+  }
+
+  async #rowsIn(place: Place, paths: readonly string[]): Promise<Row[]> {
+    const wanted = paths.map((path) => keys[place] + path)
+    const runs = await readHeads(this.#store, wanted, this.#call)
+    return paths.map((path, i) => ({ position: `${place}/${path}`, run: runs[i] }))
+  }
+
+  /** An entry may be that of an earlier run with the same id. */
+  async #rowsAt(positions: readonly string[]): Promise<Row[]> {
+    const runs = await this.#records(positions.map((each) => each.split('/').slice(2).join('/')))
+    return runs.map((run, i) => {
+      const position = positions[i] as string
+      return { position, run: run && positionOfRun(run) === position ? run : undefined }
+    })
+  }
+
+  #records(paths: readonly string[]): Promise<(FoundRun | undefined)[]> {
+    if (this.#places.length > 1) return readRuns(this.#store, paths, this.#call)
+    const wanted = paths.map((path) => keys[this.#places[0] as Place] + path)
+    return readHeads(this.#store, wanted, this.#call)
+  }
+
+  *#inBatches(items: string[]): Generator<string[]> {
+    while (items.length > 0) yield items.splice(0, this.#size())
+  }
+
+  /** The first batch usually fills the page. */
+  #size(): number {
+    return this.#batches === 0 ? Math.min(batchSize, this.#query.limit + 16) : batchSize
+  }
+}
+
+function positionOfEntry(key: string): string {
+  const { path, time } = entryIn(key)
+  return `newest/${time}/${path}`
+}
+
+function positionOfRun({ path, record }: FoundRun): string {
+  return `newest/${timeOf(record.atMs)}/${path}`
+}

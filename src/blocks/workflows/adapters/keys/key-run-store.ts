@@ -1,0 +1,331 @@
+import { textFromBytes } from '../../../../core/base/bytes.ts'
+import { jsonBytes } from '../../../../core/base/json-bytes.ts'
+import { AddressedWatch, type Addressee } from '../../../../core/block/addressed-watch.ts'
+import { EndWatch } from '../../../../core/block/end-watch.ts'
+import { fenceCompare, fencedTxn, staleToken } from '../../../../core/block/fencing.ts'
+import { untilRoom } from '../../../../core/block/insist.ts'
+import { keepWatching } from '../../../../core/block/keep-watching.ts'
+import { isAbsent, isPresent, putJson, readKeys, recordIn } from '../../../../core/block/key-operations.ts'
+import { throughOutage } from '../../../../core/block/outages.ts'
+import { byCreation, readWholeRange } from '../../../../core/block/range-pages.ts'
+import { SharedReads } from '../../../../core/block/shared-reads.ts'
+import { SharedWrites } from '../../../../core/block/shared-writes.ts'
+import type { SqlTransaction } from '../../../../core/contracts/sql-transaction.ts'
+import type {
+  CallOptions,
+  Compare,
+  Fence,
+  KeyValue,
+  Store,
+  WriteOptions,
+} from '../../../../core/contracts/store.ts'
+import type { DateSetting } from '../../../../core/contracts/values.ts'
+import { type CancelReason, lostSteps, type RunRecord } from '../../model/run-record.ts'
+import type { RunJob, Wake } from '../../storage/run-jobs.ts'
+import type {
+  HeldLock,
+  InboxReader,
+  LateSignal,
+  Recipient,
+  RunChange,
+  RunCommit,
+  RunHead,
+  RunStore,
+  SaveRun,
+  SqlReads,
+  StoredRun,
+  StoredSignal,
+  UpdateReply,
+} from '../../storage/run-store.ts'
+import { StoreChanges } from '../../storage/store-changes.ts'
+import { restoreSignals } from './kept-signals.ts'
+import { KeyCommit, type KeyedLock, type KeyParts } from './key-commit.ts'
+import { entryKey, inboxRange, type KeyedTaskStart, KeyInbox } from './key-inbox.ts'
+import { KeySearch } from './key-search.ts'
+import type { KeyedJobs, Write } from '../../storage/keyed-jobs.ts'
+import { unlistExpired } from './list-repair.ts'
+import { endedHistories, headIn, isUnchanged, type KeyedHead, PagedRun, readResult } from './paged-run.ts'
+import { asListed, cancelReasonIn, withCodes } from './record-codes.ts'
+import { endedRuns, keys, lateCancelOf, lateSignalsOf, receipts, updateReplies } from './run-keys.ts'
+
+/** Runs in the keys of any store, in the form that every release reads. */
+export class KeyRunStore implements RunStore {
+  readonly search: KeySearch
+  readonly #parts: KeyParts
+  readonly #store: Store
+  readonly #reads: SharedReads
+  readonly #writes: SharedWrites
+  readonly #ends: EndWatch
+  readonly #replies: EndWatch
+  readonly #records: AddressedWatch
+
+  constructor({ store, world }: Omit<KeyParts, 'jobs'>, jobs: KeyedJobs) {
+    const failure = 'could not follow the workflows that have a key; retrying'
+    this.search = new KeySearch(store)
+    this.#parts = { store, world, jobs }
+    this.#store = store
+    this.#reads = new SharedReads(store, world)
+    this.#writes = new SharedWrites(store, () => false)
+    this.#ends = new EndWatch(store, world, { open: keys.open, ended: [keys.ended] })
+    this.#replies = new EndWatch(store, world, { open: keys.sent, ended: [keys.replies] })
+    this.#records = new AddressedWatch({ store, world, prefix: keys.open, failure })
+  }
+
+  head(path: string, options?: CallOptions): Promise<KeyedHead | undefined> {
+    return readHead(this.#store, path, options)
+  }
+
+  open(path: string): Promise<RunHead | undefined> {
+    return this.#readOne(keys.open + path, headIn)
+  }
+
+  async beginTask(path: string, signalId: string | undefined): Promise<KeyedTaskStart> {
+    const wanted = [keys.open + path, keys.cancels + path, keys.mailboxes + path]
+    if (signalId !== undefined) wanted.push(entryKey(path, signalId))
+    const [head, cancel, inbox, signal] = await this.#reads.read(wanted)
+    return {
+      head: head && headIn(head),
+      cancel: cancel && cancelReasonIn(recordIn(cancel)),
+      hasInbox: inbox !== undefined,
+      hasSignal: signal !== undefined,
+      inboxRevision: inbox?.modRevision ?? 0,
+    }
+  }
+
+  signal(path: string, id: string): Promise<StoredSignal | undefined> {
+    return this.#readOne(entryKey(path, id), recordIn<StoredSignal>)
+  }
+
+  cancellation(path: string): Promise<CancelReason | undefined> {
+    return this.#readOne(keys.cancels + path, (kv) => cancelReasonIn(recordIn(kv)))
+  }
+
+  async recipient(path: string, receiptId: string | undefined, options?: CallOptions): Promise<Recipient> {
+    const wanted = [keys.open, keys.ended, keys.signals, keys.mailboxes].map((prefix) => prefix + path)
+    if (receiptId !== undefined) wanted.push(keys.sent + receiptId)
+    const [open, ended, named, queued, receipt] = await readKeys(this.#store, wanted, options)
+    const [kv, inbox] = [open ?? ended, new KeyInbox(this.#store, this.#reads, path).seeKeys(queued, named)]
+    return { head: kv && headIn(kv), inbox, hasReceipt: receipt !== undefined }
+  }
+
+  inbox(path: string): InboxReader {
+    return new KeyInbox(this.#store, this.#reads, path)
+  }
+
+  load(head: RunHead, options?: CallOptions, earlier?: StoredRun): Promise<StoredRun | undefined> {
+    return PagedRun.read(this.#store, head as KeyedHead, options, earlier as PagedRun | undefined)
+  }
+
+  async read(path: string, options?: CallOptions): Promise<StoredRun | undefined> {
+    for (let revision: number | undefined; ; ) {
+      const head = await this.head(path, options)
+      const run = head && (await this.load(head, options))
+      if (head === undefined || run !== undefined) return run
+      if (head.kv.modRevision === revision) throw lostSteps(path)
+      revision = head.kv.modRevision
+    }
+  }
+
+  started(path: string, record: RunRecord): StoredRun {
+    const stored = asListed(record)
+    return new PagedRun({ path, record: stored, kv: { key: keys.open + path, value: jsonBytes(stored) } })
+  }
+
+  reuse(run: StoredRun, head: RunHead): boolean {
+    const [own, { kv }] = [run as PagedRun, head as KeyedHead]
+    if (Buffer.compare(own.kv.value, kv.value) !== 0) return false
+    own.kv = kv
+    return true
+  }
+
+  result(head: RunHead, options?: CallOptions): Promise<string | undefined> {
+    return readResult(this.#store, head, options)
+  }
+
+  async commit(given: RunCommit, options?: WriteOptions): Promise<boolean> {
+    const commit = new KeyCommit(this.#parts, given)
+    if (commit.needsStaging) await commit.stage({ signal: options?.signal, timeoutMs: options?.timeoutMs })
+    const write = commit.build().write()
+    const request = write.then.length === 0 && given.wake === undefined ? { compare: write.compare } : write
+    const revision = await this.#send(request as Write, given.wake, true, options)
+    if (revision === undefined) await commit.refused(options)
+    else commit.succeeded(revision)
+    return revision !== undefined
+  }
+
+  async advance(job: RunJob, given: RunCommit): Promise<boolean> {
+    const [{ run }] = given.changes as readonly RunChange[] as [SaveRun & { readonly run: PagedRun }]
+    const commit = new KeyCommit(this.#parts, given)
+    if (commit.needsStaging) await throughOutage(this.#parts.world, job.signal, () => commit.stage())
+    commit.build()
+    const guards: Compare[] = []
+    const appliedAt = (): Promise<number | undefined> => this.#appliedAt(job, run, commit.saved)
+    for (let pages = run.takeOverflow(); pages.length > 0; pages = run.takeOverflow()) {
+      // These leave the record as it is, so only the fence keeps two workers from mixing their pages.
+      guards[0] = fenceCompare(job.fence)
+      const write = { compare: [isUnchanged(run), ...guards], then: pages }
+      if ((await this.#insist(job, write, undefined, true)) === undefined) throw staleToken(job.fence)
+    }
+    // The user's keys must not share a transaction, whose conditions are all judged first.
+    const isAlone = given.passenger !== undefined
+    const revision = await this.#insist(job, commit.write(guards), given.wake, isAlone, appliedAt)
+    if (revision !== undefined) commit.succeeded(revision)
+    return revision !== undefined
+  }
+
+  transaction(setting: DateSetting): StoreChanges {
+    return new StoreChanges(this.#store, {}, setting)
+  }
+
+  async hasReceipt(id: string): Promise<boolean> {
+    return (await this.#readOne(keys.sent + id, () => true)) ?? false
+  }
+
+  reply(id: string): Promise<UpdateReply | undefined> {
+    return this.#readOne(keys.replies + id, recordIn<UpdateReply>)
+  }
+
+  async lateSignals({ record }: RunHead): Promise<LateSignal[]> {
+    return byCreation((await readWholeRange(this.#store, lateSignalsOf(record))).kvs).map(
+      recordIn<LateSignal>,
+    )
+  }
+
+  async wasCancelledLate({ record }: RunHead, options?: CallOptions): Promise<boolean> {
+    return (await readKeys(this.#store, [lateCancelOf(record)], options))[0] !== undefined
+  }
+
+  restoreSignals(run: RunHead): Promise<void> {
+    return restoreSignals(this.#store, run, isUnchanged(run))
+  }
+
+  async lock(key: string, path: string, fence: Fence): Promise<HeldLock | undefined> {
+    const { revision, replies } = await fencedTxn(this.#store, fence, {
+      compare: [isAbsent(key), isPresent(keys.open + path)],
+      then: [putJson(key, path)],
+      else: [{ op: 'range', key }],
+    })
+    const [reply] = replies
+    if (reply?.op === 'range') return reply.kvs[0] && lockIn(reply.kvs[0])
+    return { key, token: revision, holder: path, modRevision: revision } as KeyedLock
+  }
+
+  async heldLock(key: string, options?: CallOptions): Promise<HeldLock | undefined> {
+    const [kv] = await readKeys(this.#store, [key], options)
+    return kv && lockIn(kv)
+  }
+
+  async whileEnded(ended: RunHead, write: (fence: Fence) => Promise<void>): Promise<void> {
+    const { key, createRevision } = (ended as KeyedHead).kv
+    if (createRevision !== undefined) await write({ key, token: createRevision })
+  }
+
+  listen(path: string, what: 'signal' | 'cancel', look: () => void, signal: AbortSignal): void {
+    void keepWatching({
+      ...this.#parts,
+      range: what === 'signal' ? inboxRange(path) : { key: keys.cancels + path },
+      signal,
+      failure: 'could not watch for signals to a running workflow; retrying',
+      onBatch: (batch) => {
+        if (batch.kind === 'progress') return
+        if (batch.kind !== 'events' || batch.events.some(({ type }) => type === 'put')) look()
+      },
+    })
+  }
+
+  follow(path: string, hear: (record: RunRecord | undefined) => void): () => void {
+    const follower: Addressee = {
+      missed: () => hear(undefined),
+      heard: (event) => hear(event.type === 'put' ? headIn(event.kv).record : undefined),
+    }
+    this.#records.add(keys.open + path, follower)
+    return () => this.#records.remove(keys.open + path, follower)
+  }
+
+  async ended(path: string, signal: AbortSignal): Promise<RunHead | undefined> {
+    const kv = await this.#ends.of(path, signal)
+    return kv && headIn(kv)
+  }
+
+  async replied(id: string, signal: AbortSignal): Promise<UpdateReply | undefined> {
+    const kv = await this.#replies.of(id, signal)
+    return kv && recordIn<UpdateReply>(kv)
+  }
+
+  within(transaction: SqlTransaction, queue: string): SqlReads {
+    const read = (key: string) => this.#parts.jobs.sqlOf?.(queue).sql.readKey(transaction, key)
+    return {
+      async record(path) {
+        const value = (await read(keys.open + path)) ?? (await read(keys.ended + path))
+        return value && withCodes(JSON.parse(textFromBytes(value)) as RunRecord)
+      },
+      hasReceipt: async (id) => (await read(keys.sent + id)) !== undefined,
+    }
+  }
+
+  sweep(nowMs: number, signal: AbortSignal): Promise<void> {
+    return sweepRuns(this.#store, nowMs, signal)
+  }
+
+  async #readOne<T>(key: string, decode: (kv: KeyValue) => T): Promise<T | undefined> {
+    const [kv] = await this.#reads.read([key])
+    return kv && decode(kv)
+  }
+
+  /** The revision. A commit with a job gives 0. */
+  async #send(
+    write: Write,
+    wake: Wake | undefined,
+    isAlone: boolean,
+    options?: WriteOptions,
+  ): Promise<number | undefined> {
+    if (wake !== undefined) return (await this.#parts.jobs.write(write, wake, options)) ? 0 : undefined
+    if (!isAlone) return await this.#writes.write(write)
+    const { succeeded, revision } = await this.#store.txn(write, options)
+    return succeeded ? revision : undefined
+  }
+
+  #insist(
+    { signal }: RunJob,
+    write: Write,
+    wake: Wake | undefined,
+    isAlone: boolean,
+    appliedAt?: () => Promise<number | undefined>,
+  ): Promise<number | undefined> {
+    const { world, jobs } = this.#parts
+    const send = (): Promise<number | undefined> => this.#send(write, wake, isAlone)
+    let tries = 0
+    return throughOutage(world, signal, async () => {
+      tries += 1
+      const revision = await untilRoom(world, signal, () => jobs.committing?.(write, send) ?? send())
+      return revision ?? (tries > 1 ? await appliedAt?.() : undefined)
+    })
+  }
+
+  /** The revision of a save, if an earlier try was applied although its reply was lost. */
+  async #appliedAt(job: RunJob, run: PagedRun, saved: Uint8Array | undefined): Promise<number | undefined> {
+    const then = [{ op: 'range', key: keys.open + run.path } as const]
+    const [reply] = (await this.#store.txn({ compare: [fenceCompare(job.fence)], then })).replies
+    const kv = reply?.op === 'range' ? reply.kvs[0] : undefined
+    if (kv === undefined || saved === undefined || kv.modRevision === run.kv.modRevision) return undefined
+    return Buffer.compare(kv.value, saved) === 0 ? kv.modRevision : undefined
+  }
+}
+
+export async function readHead(
+  store: Store,
+  path: string,
+  options?: CallOptions,
+): Promise<KeyedHead | undefined> {
+  const [open, kv = open] = await readKeys(store, [keys.open + path, keys.ended + path], options)
+  return kv && headIn(kv)
+}
+
+export async function sweepRuns(store: Store, nowMs: number, signal: AbortSignal): Promise<void> {
+  await endedRuns.sweep(store, nowMs, signal, (paths) => unlistExpired(store, paths, nowMs, signal))
+  for (const expiry of [endedHistories, receipts, updateReplies]) await expiry.sweep(store, nowMs, signal)
+}
+
+export function lockIn(kv: KeyValue): KeyedLock {
+  return { key: kv.key, token: kv.createRevision, holder: recordIn(kv), modRevision: kv.modRevision }
+}

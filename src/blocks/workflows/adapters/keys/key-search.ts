@@ -1,0 +1,106 @@
+import { prefixRange } from '../../../../core/base/bytes.ts'
+import { readKeys, recordIn } from '../../../../core/block/key-operations.ts'
+import { keySegment, nameOfSegment } from '../../../../core/block/names.ts'
+import type { CallOptions, Store } from '../../../../core/contracts/store.ts'
+import { storedSegments } from '../../../../core/messages/stored-names.ts'
+import { placeOf } from '../../model/run-record.ts'
+import { isFailure } from '../../model/run-rules.ts'
+import type {
+  FoundRun,
+  OpenCounts,
+  OpenRuns,
+  RunCounts,
+  RunPage,
+  RunQuery,
+  RunSearch,
+} from '../../storage/run-search.ts'
+import { inRounds } from './in-rounds.ts'
+import { KeyPage } from './key-pages.ts'
+import { readHeads } from './paged-run.ts'
+import { countRuns } from './run-counts.ts'
+import { keys, lateCancelOf } from './run-keys.ts'
+import { endedEntriesByExpiry, indexUpkeep } from './state-index.ts'
+import { countParked, fewRuns, readUnfinished, summarizeUnfinished } from './unfinished.ts'
+
+/** Of one sweep, until the lists are built. */
+const firstPagesMax = 4
+const tidyMs = { first: 60_000, every: 600_000 }
+const places = { open: keys.open, ended: keys.ended }
+
+export class KeySearch implements RunSearch {
+  readonly #store: Store
+  #tidyAtMs: number | undefined
+
+  constructor(store: Store) {
+    this.#store = store
+  }
+
+  async page(query: RunQuery, call: CallOptions): Promise<RunPage> {
+    return await new KeyPage(this.#store, query, call).read()
+  }
+
+  async counts(call: CallOptions): Promise<RunCounts[]> {
+    const segments = (await this.#segments(call)).sort()
+    return await inRounds(segments, (segment) => countRuns(this.#store, segment, call))
+  }
+
+  /** It reads two ranges of keys for each name. */
+  async byId(prefix: string, limit: number, call: CallOptions): Promise<FoundRun[]> {
+    const start = keySegment('prefix', prefix)
+    const found: { readonly key: string; readonly path: string }[] = []
+    for (const name of await this.#segments(call))
+      for (const place of Object.values(places)) {
+        const range = { ...prefixRange(`${place}${name}/${start}`), limit, keysOnly: true, skipCount: true }
+        for (const { key } of (await this.#store.range(range, call)).kvs)
+          found.push({ key, path: key.slice(place.length) })
+      }
+    const best = found.sort((a, b) => placeOf(a.path).id.length - placeOf(b.path).id.length).slice(0, limit)
+    const wanted = best.map(({ key }) => key)
+    return (await readHeads(this.#store, wanted, call)).filter((run) => run !== undefined)
+  }
+
+  async names(call: CallOptions): Promise<string[]> {
+    return (await this.#segments(call)).map(nameOfSegment)
+  }
+
+  unfinished(limit: number, isQuick: boolean, call: CallOptions): Promise<OpenRuns> {
+    return (isQuick ? summarizeUnfinished : readUnfinished)(this.#store, limit, call)
+  }
+
+  parked(call: CallOptions): Promise<readonly Pick<OpenCounts, 'name' | 'parked'>[]> {
+    return countParked(this.#store, call)
+  }
+
+  async lastFailed(call: CallOptions): Promise<FoundRun[]> {
+    const newest = { ...prefixRange(endedEntriesByExpiry), limit: fewRuns, skipCount: true }
+    const { kvs } = await this.#store.range({ ...newest, order: 'descending' }, call)
+    const paths = new Set(kvs.flatMap(({ key }) => /\/aborted\/([^/]+\/[^/]+)$/.exec(key)?.[1] ?? []))
+    const wanted = [...paths].map((path) => keys.ended + path)
+    const failed = (await readHeads(this.#store, wanted, call)).flatMap((run) =>
+      run && isFailure(run.record) ? run : [],
+    )
+    const notes = failed.map(({ record }) => lateCancelOf(record))
+    const cancels = notes.length === 0 ? [] : await readKeys(this.#store, notes, call)
+    return failed.filter((_, i) => cancels[i] === undefined)
+  }
+
+  async receipts(prefix: string, limit: number, options?: CallOptions): Promise<object[]> {
+    const range = { ...prefixRange(keys.sent + prefix), limit, skipCount: true }
+    return (await this.#store.range(range, options)).kvs.map(recordIn<object>)
+  }
+
+  async sweep(nowMs: number, signal: AbortSignal): Promise<void> {
+    let state = await indexUpkeep.sweep(this.#store, nowMs, signal)
+    for (let pages = 1; state === 'building' && pages < firstPagesMax; pages++)
+      state = await indexUpkeep.sweep(this.#store, nowMs, signal)
+    this.#tidyAtMs ??= nowMs + tidyMs.first
+    if (state !== 'small' || nowMs < this.#tidyAtMs) return
+    this.#tidyAtMs = nowMs + tidyMs.every
+    await indexUpkeep.tidy(this.#store, signal)
+  }
+
+  async #segments(call: CallOptions): Promise<string[]> {
+    const names = Object.values(places).map((prefix) => storedSegments(this.#store, prefix, call))
+    return [...new Set((await Promise.all(names)).flat())]
+  }
+}

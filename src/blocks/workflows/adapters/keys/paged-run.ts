@@ -1,0 +1,293 @@
+// A run's steps are a log. Its record holds the end of the log; the rest lies in pages that are never rewritten.
+//
+//   history/NONCE/0   history/NONCE/1   ...   open/PATH      a later entry of a step replaces an earlier one
+import { bytesFromText, prefixRange } from '../../../../core/base/bytes.ts'
+import { sortable } from '../../../../core/block/expiry.ts'
+import { deleteKey, putJson, readKeys, recordIn, writtenAt } from '../../../../core/block/key-operations.ts'
+import { readWholeRange } from '../../../../core/block/range-pages.ts'
+import type { CallOptions, Compare, KeyValue, Operation, Store } from '../../../../core/contracts/store.ts'
+import { inChunks } from '../../../../core/messages/in-chunks.ts'
+import { resetFailures } from '../../model/lifecycle.ts'
+import { type Attempts, type StepRecord, stepNonceOf, unknownRun } from '../../model/run-record.ts'
+import { awaitsRepair } from '../../model/run-rules.ts'
+import { isSettled, type RareState, rareStatesOf, workInFlight } from '../../model/run-states.ts'
+import { isLarge } from '../../model/values.ts'
+import type { RunHead, StoredRun } from '../../storage/run-store.ts'
+import { inRounds } from './in-rounds.ts'
+import { stepWithoutCodes, type StoredRecord, withCodes } from './record-codes.ts'
+import { endedRuns, historyPrefixOf, keys, transactionsPrefix } from './run-keys.ts'
+import { joinParts, partsOf, referencedPages, referenceTo } from './value-parts.ts'
+
+export interface Page {
+  readonly input?: string
+  readonly steps?: readonly StepRecord[]
+  /** A part of a large value. Such a page has no `steps`, so a worker of version 0.2 fails on it and leaves the job to another. */
+  readonly text?: string
+}
+
+/** Sizes are estimates in characters. */
+const settledMax = 2 * 1024
+/** Steps in flight stay in the record up to this size. So their retries add no pages, and a list of workflows shows them. */
+const unsettledMax = 32 * 1024
+const pageMax = 96 * 1024
+const expiryPrefix = `${transactionsPrefix}history-expiry/`
+
+/** The key of a record as it was last read or written. Without a revision, only its value is known. */
+export type RecordKey = Pick<KeyValue, 'key' | 'value'> &
+  Partial<Pick<KeyValue, 'modRevision' | 'createRevision'>>
+
+export interface KeyedHead extends RunHead {
+  readonly record: StoredRecord
+  readonly kv: RecordKey
+}
+
+/** Takes the key of an open or ended record. */
+export function headIn(kv: KeyValue): KeyedHead {
+  const path = kv.key.slice((kv.key.startsWith(keys.open) ? keys.open : keys.ended).length)
+  return { path, record: withCodes(recordIn(kv)), kv }
+}
+
+export function isUnchanged(run: RunHead): Compare {
+  const { key, value, modRevision } = (run as KeyedHead).kv
+  return modRevision === undefined ? { target: 'value', key, op: '=', value } : writtenAt(key, modRevision)
+}
+
+/** So many of the largest records fit one reply. */
+const recordsPerReply = 12
+
+export async function readHeads(
+  store: Store,
+  wanted: readonly string[],
+  call: CallOptions,
+): Promise<(KeyedHead | undefined)[]> {
+  const groups = [...inChunks(wanted, () => 1, { bytesMax: recordsPerReply })]
+  const found = await inRounds(groups, (group) => readKeys(store, group, call))
+  return found.flat().map((kv) => kv && headIn(kv))
+}
+
+/** Each run, open or ended. The two keys of a run share a read, so one that ends meanwhile is not missed. */
+export async function readRuns(
+  store: Store,
+  paths: readonly string[],
+  call: CallOptions,
+): Promise<(KeyedHead | undefined)[]> {
+  const groups = [...inChunks(paths, () => 1, { bytesMax: recordsPerReply })]
+  const wanted = groups.map((group) => group.flatMap((path) => [keys.open + path, keys.ended + path]))
+  const kvs = (await inRounds(wanted, (group) => readKeys(store, group, call))).flat()
+  return paths.map((_, i) => kvs[2 * i] ?? kvs[2 * i + 1]).map((kv) => kv && headIn(kv))
+}
+
+/** The whole record of one run, and which part of it must be written. */
+export class PagedRun implements StoredRun, KeyedHead {
+  readonly path: string
+  readonly record: StoredRecord
+  /** The steps that are in the record itself, or will be. */
+  readonly changed = new Set<StepRecord>()
+  /** Sealed, and not known to be stored. */
+  readonly unwritten: Operation[] = []
+  kv: RecordKey
+  /** The states under which the index has it. */
+  indexed: readonly RareState[]
+  /** Every page, as it is stored. */
+  readonly #pages: Uint8Array[]
+  /** Of the large values that are in pages. */
+  readonly #references = new Map<string, string>()
+  #pageBytes: number
+  #isInputPaged = false
+
+  static async read(
+    store: Store,
+    head: KeyedHead,
+    options?: CallOptions,
+    earlier?: PagedRun,
+  ): Promise<PagedRun | undefined> {
+    const { record } = head
+    const { pages = 0 } = record
+    if (pages === 0) return new PagedRun(head)
+    const known =
+      earlier && stepNonceOf(earlier.record) === stepNonceOf(record) ? earlier.#pages.slice(0, pages) : []
+    // The last known page is read again. It differs if the store was restored, and the run took another course.
+    const last = known.pop()
+    const { kvs } = await readWholeRange(store, pageRange(record, known.length, pages), options)
+    if (last && kvs[0] && Buffer.compare(last, kvs[0].value) !== 0)
+      return await PagedRun.read(store, head, options)
+    const all = [...known, ...kvs.map(({ value }) => value)]
+    return all.length === pages ? new PagedRun(head, all) : undefined
+  }
+
+  constructor({ path, record: head, kv }: KeyedHead, stored: Uint8Array[] = []) {
+    const pages = stored.map((value) => recordIn<Page>({ value }))
+    const byName = new Map<string, StepRecord>()
+    let { input } = head
+    this.path = path
+    this.kv = kv
+    this.#pages = stored
+    this.#pageBytes = stored.reduce((sum, page) => sum + page.length, 0)
+    for (const page of pages.slice(0, head.retriedPages ?? 0)) page.steps?.forEach(resetFailures)
+    for (const page of pages) {
+      this.#isInputPaged ||= page.input !== undefined
+      input = page.input ?? input
+      for (const step of page.steps ?? []) byName.set(step.name, step)
+    }
+    for (const step of head.steps) {
+      // Version 0.1.0 kept all steps in the record, without an index.
+      step.index ??= byName.size
+      byName.set(step.name, step)
+      this.changed.add(step)
+    }
+    const steps = [...byName.values()].sort((a, b) => a.index - b.index)
+    for (const step of steps) step.result &&= this.#loaded(step.result, pages)
+    this.record = { ...head, input: this.#loaded(input, pages), steps }
+    this.record.result &&= this.#loaded(this.record.result, pages)
+    if (pages.length > 0) withCodes(this.record)
+    if (head.checkedFrom === undefined && steps.length > 0) this.record.rules = '0.1'
+    this.indexed = rareStatesOf(this.record)
+  }
+
+  get bytes(): number {
+    return this.#pageBytes + this.kv.value.length
+  }
+
+  get isLong(): boolean {
+    return this.record.pages !== undefined
+  }
+
+  /** Thousands of failing steps would not fit in one transaction, so those in pages are reset as they are read. */
+  markRetried(): void {
+    this.record.retriedPages = this.record.pages
+  }
+
+  /** A value as it is to be stored. A large one moves to pages. */
+  stored(text: string): string {
+    if (!isLarge(text)) return text
+    if (!this.#references.has(text)) {
+      const from = this.#pages.length
+      for (const part of partsOf(text)) this.#addPage(part)
+      this.#references.set(text, referenceTo(from, this.#pages.length))
+    }
+    return this.#references.get(text) as string
+  }
+
+  #loaded(stored: string, pages: readonly Page[]): string {
+    const range = referencedPages(stored)
+    if (range === undefined) return stored
+    const text = pages
+      .slice(...range)
+      .map((page) => page.text)
+      .join('')
+    this.#references.set(text, stored)
+    return text
+  }
+
+  readonly #storedStep = (step: StepRecord): StepRecord =>
+    stepWithoutCodes(
+      step.result !== undefined && isLarge(step.result)
+        ? { ...step, result: this.stored(step.result) }
+        : step,
+    )
+
+  /** The record as it is to be stored, after or together with {@link unwritten}. */
+  head(): StoredRecord {
+    const { record } = this
+    // A worker of version 0.1.0 may be driving it, and would run the steps in pages again.
+    if (record.checkedFrom === undefined) return { ...record, steps: record.steps.map(stepWithoutCodes) }
+    if (!this.#isInputPaged && record.input.length > settledMax) {
+      this.#isInputPaged = true
+      this.#addPage({ input: this.stored(record.input), steps: [] })
+    }
+    this.#seal(isSettled, settledMax)
+    this.#seal((step) => workInFlight(step)?.error === undefined, unsettledMax)
+    this.#seal(() => true, pageMax)
+    const steps = [...this.changed].map(this.#storedStep)
+    return { ...record, input: this.#isInputPaged ? '' : record.input, steps }
+  }
+
+  #seal(isChosen: (step: StepRecord) => boolean, sizeMax: number): void {
+    let size = 0
+    for (const step of this.changed) if (isChosen(step)) size += sizeOf(step)
+    if (size <= sizeMax) return
+    const chosen = [...this.changed].filter(isChosen)
+    for (const steps of inChunks(chosen, sizeOf, { bytesMax: pageMax }))
+      this.#addPage({ steps: steps.map(this.#storedStep) })
+    for (const step of chosen) this.changed.delete(step)
+  }
+
+  #addPage(page: Page): void {
+    const value = bytesFromText(JSON.stringify(page))
+    this.unwritten.push({ op: 'put', key: pageRange(this.record, this.#pages.length).key, value })
+    this.record.pages = this.#pages.push(value)
+    this.#pageBytes += value.length
+  }
+
+  /** Removes and returns pages that fill a transaction by themselves; none if the rest fits beside the record. */
+  takeOverflow(): Operation[] {
+    const bytesOf = (page: Operation): number => (page.op === 'put' ? page.value.length : 0)
+    const [first = []] = inChunks(this.unwritten, bytesOf, { countMax: 8, bytesMax: 256 * 1024 })
+    const fits = first.length === this.unwritten.length && first.every((page) => bytesOf(page) < 64 * 1024)
+    return fits ? [] : this.unwritten.splice(0, first.length)
+  }
+}
+
+export async function readResult(
+  store: Store,
+  { path, record }: RunHead,
+  options?: CallOptions,
+): Promise<string | undefined> {
+  const [from, end] = referencedPages(record.result) ?? []
+  if (from === undefined || end === undefined) return record.result
+  const { kvs } = await readWholeRange(store, pageRange(record, from, end), options)
+  if (kvs.length < end - from) throw unknownRun(path)
+  return joinParts(kvs)
+}
+
+export function deleteHistory(record: StoredRecord): Operation[] {
+  return record.pages === undefined && !awaitsRepair(record) ? [] : [deletePages(stepNonceOf(record))]
+}
+
+export function expireHistory(record: StoredRecord, untilMs: number): Operation[] {
+  if (record.pages === undefined && !awaitsRepair(record)) return []
+  return [putJson(`${expiryPrefix}${sortable(untilMs)}/${stepNonceOf(record)}`, 0)]
+}
+
+export const endedHistories = {
+  async sweep(store: Store, nowMs: number, signal: AbortSignal): Promise<void> {
+    const due = { key: expiryPrefix, end: expiryPrefix + sortable(nowMs), limit: 100, skipCount: true }
+    for (let more = true; more; ) {
+      const page = await store.range(due, { signal })
+      // Their records were written with them and are due too. None may outlive its pages.
+      if (page.kvs.length > 0) await endedRuns.sweep(store, nowMs, signal)
+      for (const { key } of page.kvs)
+        await store.txn(
+          { then: [deleteKey(key), deletePages(key.slice(key.lastIndexOf('/') + 1))] },
+          { signal },
+        )
+      more = page.more
+    }
+  },
+}
+
+function deletePages(nonce: string): Operation {
+  return { op: 'delete', ...prefixRange(`${keys.history}${nonce}/`) }
+}
+
+function pageRange(record: StoredRecord, from: number, end = from): { key: string; end: string } {
+  const keyOf = (page: number): string => historyPrefixOf(record) + String(page).padStart(8, '0')
+  return { key: keyOf(from), end: keyOf(end) }
+}
+
+function sizeOf(step: StepRecord): number {
+  const textOf = ({ error = '', stack = '', progress = '' }: Attempts): number =>
+    error.length + stack.length + progress.length
+  const child = step.child === undefined ? 0 : 80 + step.child.path.length
+  return (
+    160 +
+    step.name.length +
+    (step.result?.length ?? 0) +
+    160 * (step.tries?.length ?? 0) +
+    (step.within?.join().length ?? 0) +
+    textOf(step) +
+    (step.cause === undefined ? 0 : JSON.stringify(step.cause).length) +
+    (step.undo ? textOf(step.undo) : 0) +
+    child
+  )
+}

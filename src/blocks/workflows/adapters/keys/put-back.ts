@@ -1,0 +1,60 @@
+// Gives runs from the tables the form of the keys, for a migration to another store. `take-out.ts` is the other direction.
+import { putJson } from '../../../../core/block/key-operations.ts'
+import type { Operation } from '../../../../core/contracts/store.ts'
+import { hasEnded } from '../../model/run-record.ts'
+import type { InboxEntry } from '../../storage/run-store.ts'
+import type { StoredReceipt, WholeRun } from '../../storage/run-tables.ts'
+import { needsAttachment, putAttached, putSignal } from './key-inbox.ts'
+import { expireHistory, PagedRun } from './paged-run.ts'
+import { asListed, reasonTexts, withoutCodes } from './record-codes.ts'
+import {
+  endedRuns,
+  keptSignalsOf,
+  keys,
+  lateCancelOf,
+  lateSignalsOf,
+  receipts,
+  updateReplies,
+} from './run-keys.ts'
+import { entriesOf, relist } from './run-lists.ts'
+import { reindex } from './state-index.ts'
+
+/** Signals are ordered by their revisions, so each list of writes must commit after the one before. */
+export function putRun(whole: WholeRun): Operation[][] {
+  const { run, cancel, inbox, named, kept, late, wasCancelledLate } = whole
+  const { path, record } = run
+  const putEntry = ([id, signal]: InboxEntry): Operation[] =>
+    needsAttachment(signal) ? putAttached(path, id, signal) : putSignal(path, id, signal)
+  return [
+    [
+      ...putRecord(whole),
+      ...reindex(path, [], record),
+      ...relist([], entriesOf(run)),
+      ...(cancel === undefined ? [] : [putJson(keys.cancels + path, reasonTexts[cancel])]),
+      ...(named.size === 0 ? [] : [putJson(keys.signals + path, [...named])]),
+      ...(wasCancelledLate ? [putJson(lateCancelOf(record), {})] : []),
+    ],
+    ...inbox.map(putEntry),
+    ...kept.map(([id, signal]) => [putJson(keptSignalsOf(record).key + id, signal)]),
+    ...late.map((signal) => [putJson(lateSignalsOf(record).key + signal.id, signal)]),
+  ]
+}
+
+export function putReceipt({ isReply, id, untilMs, body }: StoredReceipt): Operation[] {
+  return (isReply ? updateReplies : receipts).put(id, JSON.parse(body) as object, untilMs)
+}
+
+function putRecord({ run: { path, record }, untilMs = 0 }: WholeRun): Operation[] {
+  const key = keys.open + path
+  const run = new PagedRun({ path, record: asListed(record), kv: { key, value: new Uint8Array() } })
+  const result = record.result && run.stored(record.result)
+  const head = { ...run.head(), result }
+  if (!hasEnded(record)) return [...run.unwritten, putJson(key, withoutCodes(head))]
+  // With `pages`, every release deletes the signals together with the record.
+  if (record.hasKeptSignals) head.pages ??= 0
+  return [
+    ...run.unwritten,
+    ...endedRuns.put(path, withoutCodes(head), untilMs),
+    ...expireHistory(head, untilMs),
+  ]
+}

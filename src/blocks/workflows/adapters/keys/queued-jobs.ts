@@ -1,0 +1,410 @@
+import { microtask } from '../../../../core/base/microtask.ts'
+import { detached } from '../../../../core/base/async-context.ts'
+import { Batcher } from '../../../../core/base/batcher.ts'
+import { textFromBytes } from '../../../../core/base/bytes.ts'
+import { errorText } from '../../../../core/base/error-text.ts'
+import type { ProcessRecord } from '../../../../core/base/version.ts'
+import { putJson, recordIn } from '../../../../core/block/key-operations.ts'
+import { keysIn } from '../../../../core/block/range-pages.ts'
+import { Service } from '../../../../core/block/service.ts'
+import { reportFailure } from '../../../../core/contracts/background-failure.ts'
+import { isAlthingError } from '../../../../core/contracts/errors.ts'
+import type { SqlJobs, SqlTransaction } from '../../../../core/contracts/sql-jobs.ts'
+import { isStoreFull } from '../../../../core/contracts/store-reserve.ts'
+import {
+  type CallOptions,
+  limitsOf,
+  type Operation,
+  type WriteOptions,
+} from '../../../../core/contracts/store.ts'
+import { storedNames } from '../../../../core/messages/stored-names.ts'
+import { Uuids } from '../../../ids/uuids.ts'
+import type { OpenNotices } from '../../../queues/endings.ts'
+import { inboxWrites } from '../../../queues/inbox.ts'
+import { type Addition, additionOf } from '../../../queues/job-addition.ts'
+import { retryAfter } from '../../../../core/retries/retry-errors.ts'
+import { JobIntake } from '../../../queues/job-intake.ts'
+import { headerFrom } from '../../../queues/job-options.ts'
+import { assertFits, dataTextIn, jobBody } from '../../../queues/job-record.ts'
+import type { Queue } from '../../../queues/queue.ts'
+import type { QueueLink } from '../../../queues/queue-link.ts'
+import { QueueService, type QueueServiceOptions, type QueueWorks } from '../../../queues/queue-service.ts'
+import type { JobWorker } from '../../../queues/worker.ts'
+import { QueueKeys, queuesPrefix } from '../../../queues/queue-keys.ts'
+import type { KeyedJobs, Write } from '../../storage/keyed-jobs.ts'
+import { keys } from './run-keys.ts'
+import {
+  type DataHandler,
+  type Handler,
+  jobKeyOf,
+  LeftToOthers,
+  redeliveryPrefix,
+  type RepeatedStart,
+  type RunJob,
+  type Schedules,
+  type Staged,
+  type StagedJob,
+  stagedJobOf,
+  type StagedStart,
+  type TurnLimits,
+  type TurnParts,
+  turnQueueOf,
+  type Wake,
+} from '../../storage/run-jobs.ts'
+import { repeatData } from '../../../queues/repeats.ts'
+import { type JobData, stagedText, wakeText, workIn } from '../../storage/job-data.ts'
+import { StickyJobs } from './sticky-jobs.ts'
+import { KeyTurns } from '../../storage/key-turns.ts'
+import type { TableJobs } from '../../storage/run-tables.ts'
+
+interface Due extends Write {
+  readonly addition: Addition
+  readonly turn?: { readonly queue: string; readonly job: Addition['job'] } | undefined
+  resolve(isWritten: boolean): void
+  reject(error: unknown): void
+}
+
+const runQueue = {
+  perKey: { concurrency: 1 },
+  attempts: 1_000,
+  backoff: { first: 100, most: 5_000 },
+  results: { most: 0 },
+}
+const againMs = 500
+
+export class QueuedJobs implements KeyedJobs, TableJobs {
+  readonly sticky: StickyJobs
+  readonly #queues: QueueService
+  readonly #options: QueueServiceOptions
+  readonly #ids: Uuids
+  readonly #opened = new Map<string, Queue<string>>()
+  readonly #batchers = new WeakMap<QueueLink, Batcher<Due>>()
+  readonly #workers = new Map<string, JobWorker<string>>()
+  readonly #handlers = new Map<string, Handler<RunJob>>()
+  readonly #limits = new Map<string, { readonly concurrency: number; reserved: number }>()
+  readonly #stopping = new Set<JobWorker<string>>()
+  readonly #draining = new Set<string>()
+  readonly #turns = new Map<string, KeyTurns>()
+  readonly #running = new Set<RunJob>()
+
+  constructor(options: QueueServiceOptions) {
+    this.#options = options
+    this.#queues = new QueueService(options)
+    this.sticky = new StickyJobs(this.works.links)
+    this.#ids = new Uuids(options.world)
+  }
+
+  readonly openNotices: OpenNotices = (name, settings) => this.#queues.open(name, settings)
+
+  /** Only a worker passes settings: an outbox adds jobs to the application's queues. */
+  queue(name: string, settings?: typeof runQueue): Queue<string> {
+    this.#link(name).excludesOldWorkers = true
+    // A run's jobs only wake it, so a postponed one must not delay the next.
+    if (settings) this.#link(name).keepsPlaces = false
+    const key = `${settings ? 'worker' : 'producer'} ${name}`
+    const queue = this.#opened.get(key) ?? this.#queues.open<string>(name, settings)
+    this.#opened.set(key, queue)
+    return queue
+  }
+
+  newId(): string {
+    return this.#ids.v7()
+  }
+
+  async write(write: Write, wake: Wake, options: WriteOptions = {}): Promise<boolean> {
+    const { store } = this.#options
+    const link = this.#link(wake.queue)
+    link.excludesOldWorkers = true
+    JobIntake.of(link).interop.used()
+    const addition = jobOf(link, wake, wakeText(wake))
+    const turn = wake.turn && this.#turnOf(wake, wake.turn)
+    try {
+      if ((options.signal ?? options.timeoutMs ?? options.fence) !== undefined)
+        return await commit(link, [{ ...write, addition, turn }], options)
+      return await new Promise((resolve, reject) =>
+        this.#batcher(link).add({ ...write, addition, turn, resolve, reject }),
+      )
+    } catch (error) {
+      if (wake.isNewWork === true || turn !== undefined || !isStoreFull(error)) throw error
+    }
+    // A full store adds no job, but its reserve takes an inbox key behind the write of a running workflow.
+    const then = [...write.then, ...(await inboxWrites(link, addition)).then]
+    return (await store.txn({ compare: write.compare, then }, options)).succeeded
+  }
+
+  additionsOf(wake: Wake): NonNullable<Due['turn']>[] {
+    const link = this.#link(wake.queue)
+    link.excludesOldWorkers = true
+    const own = { queue: link.queue, job: jobOf(link, wake, wakeText(wake)).job }
+    return wake.turn === undefined ? [own] : [own, this.#turnOf(wake, wake.turn)]
+  }
+
+  redeliveryOf(...[{ path, record }, isDelayed]: Parameters<TableJobs['redeliveryOf']>): Wake {
+    const { queue, priority } = record
+    return { queue, path, priority, id: redeliveryPrefix + this.newId(), delayMs: isDelayed ? againMs : 0 }
+  }
+
+  /** The queue's worker leaves this much of its concurrency to tasks without a job. */
+  reserve(queue: string, count: number): void {
+    const limit = this.#limits.get(queue)
+    if (limit === undefined) return
+    limit.reserved = count
+    void this.#workers.get(queue)?.setConcurrency(Math.max(0, limit.concurrency - count))
+  }
+
+  get works(): QueueWorks {
+    return QueueService.worksOf(this.#queues)
+  }
+
+  #turnOf(
+    { queue, path, priority }: Wake,
+    { key, job }: NonNullable<Wake['turn']>,
+  ): NonNullable<Due['turn']> {
+    const link = this.#link(turnQueueOf(queue))
+    link.excludesOldWorkers = true
+    return { queue: link.queue, job: jobOf(link, { id: job, path: key, priority }, JSON.stringify(path)).job }
+  }
+
+  takeTurns(parts: TurnParts, queue: string, limits: TurnLimits | undefined): void {
+    void this.#turns.get(queue)?.close()
+    if (limits === undefined) return void this.#turns.delete(queue)
+    this.#link(turnQueueOf(queue)).excludesOldWorkers = true
+    this.#turns.set(queue, new KeyTurns(parts, this.#queues, queue, limits))
+  }
+
+  async canStage(queue: string): Promise<boolean> {
+    return (await this.#link(queue).jobs.sql.isSupported?.()) !== false
+  }
+
+  async stage(transaction: SqlTransaction, start: StagedStart, options: CallOptions): Promise<void> {
+    const { path, record } = start
+    await this.stageJobs(
+      transaction,
+      start,
+      [{ path, id: stagedJobOf(path), priority: record.priority }],
+      options,
+    )
+  }
+
+  async stageJobs(
+    transaction: SqlTransaction,
+    staged: Staged,
+    jobs: readonly StagedJob[],
+    options: WriteOptions,
+  ): Promise<boolean> {
+    const link = this.#link(('signal' in staged ? staged.signal : staged.record).queue)
+    const data = stagedText(staged)
+    assertFits('data', Buffer.byteLength(data), limitsOf(link.store.capabilities))
+    link.excludesOldWorkers = true
+    const additions = jobs.map((job) => jobOf(link, job, data))
+    return (await JobIntake.of(link).addIn(transaction, additions, options)).every(Boolean)
+  }
+
+  sqlOf(name: string): { readonly sql: SqlJobs; readonly queue: string } {
+    const { jobs, queue } = this.#link(name)
+    return { sql: jobs.sql, queue }
+  }
+
+  async canJoin(transaction: SqlTransaction, queue: string): Promise<boolean | undefined> {
+    return await this.#link(queue).jobs.sql.canJoin?.(transaction)
+  }
+
+  async stagedIn(transaction: SqlTransaction, name: string, path: string): Promise<StagedStart | undefined> {
+    const { sql, queue } = this.sqlOf(name)
+    const body = await sql.bodyOf?.(transaction, queue, stagedJobOf(path))
+    return body ? startIn(body) : undefined
+  }
+
+  async queues(prefix: string, options: CallOptions): Promise<string[]> {
+    const rests = await storedNames(
+      this.#options.store,
+      queuesPrefix + new QueueKeys(prefix).segment,
+      options,
+    )
+    return rests.map((rest) => prefix + rest)
+  }
+
+  async *workers(queue: string, options: CallOptions): AsyncIterable<ProcessRecord> {
+    for await (const kv of keysIn(this.#options.store, new QueueKeys(queue).range('members'), options))
+      yield recordIn<ProcessRecord>(kv)
+  }
+
+  async staged(queue: string, path: string, options: CallOptions): Promise<StagedStart | undefined> {
+    const job = await this.#link(queue).get(stagedJobOf(path), options)
+    return job?.body ? startIn(job.body) : undefined
+  }
+
+  remove(queue: string, id: string): Promise<unknown> {
+    return this.#link(queue).batcher.change({ id, ifState: ['delayed', 'waiting'], state: 'removed' })
+  }
+
+  interrupt(queue: string, id: string): Promise<unknown> {
+    return this.#link(queue).batcher.change({ id, ifState: ['active'], state: 'delayed', delayMs: againMs })
+  }
+
+  work(queue: string, concurrency: number, handle: Handler<RunJob>, store: DataHandler): void {
+    this.#handlers.set(queue, handle)
+    const { reserved = 0 } = (this.#workers.has(queue) && this.#limits.get(queue)) || {}
+    this.#limits.set(queue, { concurrency, reserved })
+    if (this.#workers.has(queue)) return this.reserve(queue, reserved)
+    this.#draining.delete(queue)
+    const { world } = this.#options
+    const handler = (given: RunJob): Promise<void> => {
+      const data = workIn(given.data as JobData)
+      const { id } = given
+      const attempt = given.attempt + Number(id.startsWith(redeliveryPrefix))
+      const job: RunJob =
+        typeof data === 'string' && (data !== given.data || attempt !== given.attempt)
+          ? { id, data, attempt, fence: given.fence, signal: given.signal }
+          : given
+      if (typeof data === 'string') this.#running.add(job)
+      return (typeof data === 'string' ? (this.#handlers.get(queue) ?? handle)(job) : store(data, id))
+        .finally(() => this.#running.delete(job))
+        .catch((error: unknown) => {
+          if (error instanceof LeftToOthers) throw retryAfter(error.delayMs, error.message, { counts: false })
+          // The job must come again however long this lasts.
+          reportFailure(world, 'a workflow was interrupted; retrying', error, { queue })
+          throw retryAfter(againMs, errorText(error), { counts: job.mustCount === true })
+        })
+    }
+    this.#workers.set(queue, this.queue(queue, runQueue).process(handler, { concurrency }))
+  }
+
+  schedules(queue: string): Schedules {
+    return this.queue(queue) as unknown as Queue<RepeatedStart>
+  }
+
+  async repeatedStart(queue: string, id: string, options: CallOptions): Promise<RepeatedStart | undefined> {
+    return (await repeatData(this.#link(queue), id, options)) as RepeatedStart | undefined
+  }
+
+  async stop(queue: string): Promise<void> {
+    const worker = this.#workers.get(queue) as JobWorker<string>
+    this.#workers.delete(queue)
+    this.#draining.add(queue)
+    this.#stopping.add(worker)
+    await worker.drain().finally(() => this.#stopping.delete(worker))
+  }
+
+  running(): string[] {
+    return [...this.#running].map(({ data }) => data)
+  }
+
+  isDraining(queue: string): boolean {
+    return this.#draining.has(queue)
+  }
+
+  async drain(ownTasks?: Promise<void>): Promise<void> {
+    this.sticky.close()
+    for (const turns of this.#turns.values()) void turns.close()
+    for (const queue of this.#workers.keys()) this.#draining.add(queue)
+    await Promise.all([...this.#workers.values(), ...this.#stopping].map((worker) => worker.drain()))
+    await ownTasks
+    // Hooks go last, so that they hear of the runs that have just ended.
+    await Service.drain(this.#queues)
+  }
+
+  close(): Promise<void> {
+    this.sticky.close()
+    return this.#queues.close()
+  }
+
+  #link(queue: string): QueueLink {
+    return this.works.links.to(queue)
+  }
+
+  /** Writes that are due together share one atomic step, which costs an engine far less than one each. */
+  #batcher(link: QueueLink): Batcher<Due> {
+    const batcher =
+      this.#batchers.get(link) ??
+      new Batcher<Due>({
+        lanes: 3,
+        bytesMax: 256 * 1024,
+        bytesOf: ({ then }) =>
+          then.reduce((sum, each) => sum + (each.op === 'put' ? each.value.length : 0), 0),
+        countMax: (due) => groupLength(link, due),
+        defer: (start) => detached(() => microtask(start)),
+        run: (group) => send(link, group),
+      })
+    this.#batchers.set(link, batcher)
+    return batcher
+  }
+}
+
+function startIn(body: string): StagedStart {
+  return workIn(JSON.parse(dataTextIn(body)) as JobData) as StagedStart
+}
+
+function jobOf(link: QueueLink, job: StagedJob & Pick<Wake, 'delayMs'>, data: string): Addition {
+  const { id, path, delayMs, priority } = job
+  const atMs = link.world.clock.wallMs()
+  const key = jobKeyOf(path)
+  const header = headerFrom({ key, priority, delay: delayMs || undefined }, atMs)
+  return additionOf(link.keys, id, jobBody(header, data), atMs, true, header)
+}
+
+/** None of a group writes a key that another reads or writes. Signals to one workflow may share the write of its mailbox. */
+function groupLength(link: QueueLink, due: readonly Due[]): number {
+  const operationsMax = limitsOf(link.store.capabilities).txnOperationsMax - 8
+  const [read, written] = [new Set<string>(), new Set<string>()]
+  let [count, jobs, compares, operations] = [0, 0, 0, 0]
+  for (const { compare, then, turn } of due) {
+    jobs += turn === undefined ? 1 : 2
+    compares += compare.length
+    operations += then.length
+    const collides =
+      compare.some(({ key }) => written.has(key)) ||
+      then.some(
+        (each) => 'end' in each || read.has(each.key) || (written.has(each.key) && !ringsMailbox(each)),
+      )
+    if (collides || jobs > link.stepJobsMax || Math.max(compares, operations) > operationsMax) break
+    for (const { key } of compare) read.add(key)
+    for (const { key } of then) written.add(key)
+    count += 1
+  }
+  return Math.max(1, count)
+}
+
+function ringsMailbox({ op, key }: Operation): boolean {
+  return op === 'put' && key.startsWith(keys.mailboxes)
+}
+
+/** One write of a mailbox that names the signals of both. */
+function joinRings(first: Operation | undefined, second: Operation): Operation {
+  if (first?.op !== 'put' || second.op !== 'put') return second
+  return putJson(
+    second.key,
+    [first, second].flatMap(({ value }) => JSON.parse(textFromBytes(value)) as unknown),
+  )
+}
+
+/** Where the group is refused, each of it tries alone. */
+async function send(link: QueueLink, group: readonly Due[]): Promise<void> {
+  try {
+    const isWritten = await commit(link, group)
+    if (isWritten || group.length === 1) return group.forEach((due) => due.resolve(isWritten))
+  } catch (error) {
+    const isRefused = isAlthingError(error) && error.outcome === 'none' && !error.retryable
+    if (!isRefused || group.length === 1) return group.forEach((due) => due.reject(error))
+  }
+  await Promise.all(group.map((due) => send(link, [due])))
+}
+
+async function commit(
+  link: QueueLink,
+  group: readonly (Write & Pick<Due, 'addition' | 'turn'>)[],
+  options?: WriteOptions,
+): Promise<boolean> {
+  const writes = new Map<string, Operation>()
+  for (const each of group.flatMap((due) => due.then))
+    writes.set(each.key, ringsMailbox(each) ? joinRings(writes.get(each.key), each) : each)
+  const jobs = group.map(({ addition }) => addition.job)
+  const commands = [{ queue: link.queue, type: 'add', jobs } as const]
+  const turns = group.flatMap(({ turn }) => turn ?? [])
+  if (turns[0]) commands.push({ queue: turns[0].queue, type: 'add', jobs: turns.map(({ job }) => job) })
+  const step = {
+    commands,
+    txn: { compare: group.flatMap((due) => due.compare), then: [...writes.values()] },
+  }
+  return (await link.run(step, options)).refused === undefined
+}

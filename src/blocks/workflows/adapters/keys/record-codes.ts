@@ -1,0 +1,94 @@
+// Releases up to 0.5 store no codes, and decide by certain texts. Their workers share these records, so the stored form
+// stays theirs. This is the one module that knows the texts: it turns them into codes, and back.
+import { nameOfSegment } from '../../../../core/block/names.ts'
+import { parkedCandidates } from '../../model/lifecycle.ts'
+import {
+  type CancelReason,
+  type EndReason,
+  isDelayed,
+  type RunRecord,
+  type StepRecord,
+} from '../../model/run-record.ts'
+import { keys } from './run-keys.ts'
+
+export interface StoredRecord extends RunRecord {
+  pages?: number
+  /** When an ended record expires, as `Expiry` writes it. */
+  readonly until?: string
+  /** The number of pages at an operator's last retry. It has reset the failures of the steps in them. */
+  retriedPages?: number | undefined
+  /** It has its entries in the lists. A record that an earlier release has made lacks this, and gets them with its next save. */
+  isListed?: true | undefined
+}
+
+export function asListed(record: RunRecord): StoredRecord {
+  return { ...record, isListed: true }
+}
+
+export const reasonTexts = {
+  cancelled: 'it was cancelled',
+  'parent-cancelled': 'its parent cancelled it',
+  'timed-out': 'its time was up',
+} as const satisfies Partial<Record<EndReason, string>>
+
+const parentTerminatedText = 'its parent was terminated'
+
+/** Older workers begin a run at any of its jobs, such as that of a signal, unless it is parked. */
+const delayedText = 'it is delayed, and a worker of Althing 0.6 or later starts it when it is due'
+
+const reasons = new Map(
+  Object.entries(reasonTexts).map(([code, text]) => [text as string, code as EndReason]),
+)
+
+export function cancelReasonIn(text: string): CancelReason {
+  return reasons.get(text) === 'parent-cancelled' ? 'parent-cancelled' : 'cancelled'
+}
+
+/** Adds the codes in place. Those that name a step need that step in the record. */
+export function withCodes(record: StoredRecord): StoredRecord {
+  // Without that text, an operator has had an older release retry the run.
+  if (isDelayed(record))
+    Object.assign(record, record.parked === delayedText ? { parked: undefined } : { dueMs: undefined })
+  const { state, error, cause, parked, bug, locks, steps } = record
+  if (state === 'terminated')
+    record.reason = error === parentTerminatedText ? 'parent-terminated' : 'terminated'
+  // An error of the user's has a `cause`, whatever its message.
+  else if (state === 'compensating' || state === 'aborted')
+    record.reason = (cause === undefined && reasons.get(error ?? '')) || 'failed'
+  if (error !== undefined)
+    record.culprit = namedIn(
+      error,
+      steps.filter(({ state, isLost }) => state === 'failed' && isLost !== true),
+    )
+  if (parked !== undefined) record.parkedAt = namedIn(parked, parkedCandidates(record))
+  if (bug !== undefined && /^(duration|timeout|waitTimeout) is -/.test(bug.text))
+    record.bug = { ...bug, isPastWait: true }
+  if (locks !== undefined) for (const step of steps) step.lock ??= olderLockOf(step, locks)
+  return record
+}
+
+function namedIn(text: string, steps: readonly StepRecord[]): string | undefined {
+  return steps.findLast(({ name }) => text.startsWith(`${name}: `))?.name
+}
+
+/** Older releases mark the step of a lock only by its name. */
+function olderLockOf({ name }: StepRecord, locks: readonly string[]): StepRecord['lock'] {
+  if (!name.startsWith('lock ')) return undefined
+  const names = [name, name.replace(/#\d+$/, '')]
+  const key = locks.find((each) => names.includes(`lock ${nameOfSegment(each.slice(keys.locks.length))}`))
+  return key === undefined ? undefined : { key }
+}
+
+export function withoutCodes(record: StoredRecord): StoredRecord {
+  if (isDelayed(record)) return { ...record, parked: delayedText }
+  const { reason, culprit, parkedAt, isOverfull, bug } = record
+  if ((reason ?? culprit ?? parkedAt ?? isOverfull ?? bug) === undefined) return record
+  const texts: Partial<Record<string, string>> = { ...reasonTexts, 'parent-terminated': parentTerminatedText }
+  const error = texts[reason ?? ''] ?? record.error
+  const codes = { reason: undefined, culprit: undefined, parkedAt: undefined, isOverfull: undefined }
+  return { ...record, ...codes, error, bug: bug && { ...bug, isPastWait: undefined } }
+}
+
+export function stepWithoutCodes(step: StepRecord): StepRecord {
+  return step.lock === undefined || step.lock.waitMs !== undefined ? step : { ...step, lock: undefined }
+}

@@ -1,0 +1,36 @@
+import { prefixRange } from '../../../../core/base/bytes.ts'
+import { nameOfSegment } from '../../../../core/block/names.ts'
+import type { CallOptions, Store } from '../../../../core/contracts/store.ts'
+import { queuedJob } from '../../model/run-record.ts'
+import { isInState } from '../../model/run-states.ts'
+import type { RunCounts } from '../../storage/run-search.ts'
+import { headIn } from './paged-run.ts'
+import { keys } from './run-keys.ts'
+import { fewRuns } from './unfinished.ts'
+
+const indexed = ['compensating', 'failing', 'parked', 'aborted', 'terminated'] as const
+const lists = [keys.open, keys.ended, ...indexed.map((state) => `${keys.index}${state}/`)]
+
+/** For one name, as it is in a key. Every engine counts a prefix cheaply, so no count is capped. */
+export async function countRuns(store: Store, segment: string, call: CallOptions): Promise<RunCounts> {
+  const rangeOf = (list: string) => prefixRange(`${list}${segment}/`)
+  const then = lists.map((list) => ({ op: 'range', ...rangeOf(list), countOnly: true }) as const)
+  const { replies } = await store.txn({ then }, call)
+  const [open = 0, ended = 0, compensating = 0, failing = 0, parked = 0, aborted = 0, terminated = 0] =
+    replies.map((reply) => (reply.op === 'range' ? reply.count : 0))
+  const counts = {
+    name: nameOfSegment(segment),
+    ...{ running: Math.max(0, open - compensating), failing, parked, compensating },
+    ...{ completed: Math.max(0, ended - aborted - terminated), aborted, terminated },
+    capped: [],
+  }
+  if (open > fewRuns) return counts
+  // Only the records tell who is queued. They are also right in a small store, whose index is not repaired.
+  const few = { ...rangeOf(keys.open), limit: fewRuns, skipCount: true }
+  const { kvs = [], more = false } = open === 0 ? {} : await store.range(few, call)
+  if (more) return counts
+  const records = kvs.map((kv) => headIn(kv).record)
+  for (const state of ['running', 'failing', 'parked', 'compensating'] as const)
+    counts[state] = records.filter((record) => isInState(record, state)).length
+  return { ...counts, queued: records.filter(({ job }) => job === queuedJob).length }
+}

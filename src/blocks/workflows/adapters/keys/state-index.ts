@@ -1,0 +1,179 @@
+// An index of the rare states: `index/STATE/PATH`, written with the record. Running and completed workflows fill their
+// own ranges, so they need none, and a healthy workflow writes no entry.
+//
+// Earlier versions write no entries. So a search checks each entry against its record, and workers repair the index
+// now and then, together with the lists of `run-lists.ts`. A store without a finished repair is scanned; so is a
+// small one, which only has its stale entries removed.
+import { prefixRange } from '../../../../core/base/bytes.ts'
+import { Expiry } from '../../../../core/block/expiry.ts'
+import { deleteKey, putJson, readKeys, recordIn, writtenAt } from '../../../../core/block/key-operations.ts'
+import { keysIn } from '../../../../core/block/range-pages.ts'
+import type { CallOptions, KeyValue, Operation, Store } from '../../../../core/contracts/store.ts'
+import type { RunRecord } from '../../model/run-record.ts'
+import { type RareState, rareStates, rareStatesOf } from '../../model/run-states.ts'
+import type { FoundRun } from '../../storage/run-search.ts'
+import { addMissing, removeStale } from './list-repair.ts'
+import { headIn } from './paged-run.ts'
+import { withCodes } from './record-codes.ts'
+import { keys, transactionsPrefix } from './run-keys.ts'
+
+interface Repair {
+  /** No other worker continues before this wall time. */
+  readonly dueMs: number
+  readonly isBuilt?: boolean | undefined
+  /** The next key of a repair in progress. */
+  readonly from?: string | undefined
+}
+
+const repairKey = `${transactionsPrefix}list-repair`
+/** Releases up to 0.5 keep their own repair here, which leaves the lists out. They also learn here that the index is built. */
+const olderRepairKey = `${transactionsPrefix}index-repair`
+/** Followed by `TIME/STATE/PATH`. */
+export const endedEntriesByExpiry = `${transactionsPrefix}index-expiry/`
+const endedEntries = new Expiry(keys.index, endedEntriesByExpiry)
+export const scannedMax = 1_000
+const recordRanges = [keys.ended, keys.open].map(prefixRange)
+const listRange = prefixRange(keys.lists)
+const pageSize = 5_000
+const batchSize = 250
+const claimMs = 60_000
+/** Once the index is built, repairs read 100 records a second on average, whatever the size of the store. */
+const restMsPerRecord = 10
+
+/** The writes that take the index from the states `before` to those of the record. */
+export function reindex(path: string, before: readonly RareState[], record: RunRecord): Operation[] {
+  const after = rareStatesOf(record)
+  const { endMs, keepMs } = record
+  const put = (id: string): Operation[] =>
+    endMs === undefined ? [putJson(keys.index + id, 0)] : endedEntries.put(id, {}, endMs + keepMs)
+  return [
+    ...unindex(
+      path,
+      before.filter((state) => !after.includes(state)),
+    ),
+    ...after.filter((state) => !before.includes(state)).flatMap((state) => put(`${state}/${path}`)),
+  ]
+}
+
+export function unindex(path: string, states: readonly RareState[]): Operation[] {
+  return states.map((state) => deleteKey(`${keys.index}${state}/${path}`))
+}
+
+/** Whether a repair has given every run its entries in the index, and in the lists. */
+export async function builtIndexes(
+  store: Store,
+  options: CallOptions,
+): Promise<{ readonly hasStates: boolean; readonly hasLists: boolean }> {
+  const kvs = await readKeys(store, [repairKey, olderRepairKey], options)
+  const [hasLists = false, hasStates = false] = kvs.map((kv) => kv && recordIn<Repair>(kv).isBuilt)
+  return { hasStates: hasStates || hasLists, hasLists }
+}
+
+export const indexUpkeep = {
+  /** `building`: the first repair has more pages, which are due at once. */
+  async sweep(store: Store, nowMs: number, signal: AbortSignal): Promise<'small' | 'building' | 'resting'> {
+    await endedEntries.sweep(store, nowMs, signal)
+    const [kv] = await readKeys(store, [repairKey], { signal })
+    const repair: Repair = kv === undefined ? { dueMs: 0 } : recordIn(kv)
+    if (repair.dueMs > nowMs) return 'resting'
+    if (kv === undefined && (await countRecords(store, signal)) <= scannedMax) return 'small'
+    const replace = (revision: number, then: Operation[]) =>
+      store.txn({ compare: [writtenAt(repairKey, revision)], then }, { signal })
+    const claim = await replace(kv?.modRevision ?? 0, [
+      putJson(repairKey, { ...repair, dueMs: nowMs + claimMs }),
+    ])
+    if (!claim.succeeded) return 'resting'
+    // Searches wait for the first repair, so it only adds.
+    const ranges = repair.isBuilt === true ? [listRange, ...recordRanges] : recordRanges
+    const { from, kept } = await repairPage(store, ranges, repair.from ?? '', signal)
+    const isBuilt = from === undefined || repair.isBuilt === true
+    const restMs = (from === undefined ? claimMs : 0) + (isBuilt ? kept * restMsPerRecord : 0)
+    const next: Repair = { isBuilt, from, dueMs: nowMs + restMs }
+    if (from !== undefined) await replace(claim.revision, [putJson(repairKey, next)])
+    else {
+      await removeStaleEntries(store, signal)
+      const isSmall = repair.from === undefined && (await countRecords(store, signal)) <= scannedMax
+      const write = (key: string): Operation => (isSmall ? deleteKey(key) : putJson(key, next))
+      await replace(claim.revision, [repairKey, olderRepairKey].map(write))
+    }
+    return isBuilt ? 'resting' : 'building'
+  },
+
+  /** For a small store. It takes no claim, so it writes nothing unless an entry is stale. */
+  async tidy(store: Store, signal: AbortSignal): Promise<void> {
+    for (let from: string | undefined = ''; from !== undefined; )
+      ({ from } = await repairPage(store, [listRange], from, signal))
+  },
+}
+
+async function countRecords(store: Store, signal: AbortSignal): Promise<number> {
+  let records = 0
+  for (const range of recordRanges)
+    records += (await store.range({ ...range, countOnly: true }, { signal })).count
+  return records
+}
+
+/** One sweep repairs one page. The result has no `from` after the last page. `kept` leaves out the stale entries. */
+async function repairPage(
+  store: Store,
+  ranges: readonly { readonly key: string; readonly end: string }[],
+  from: string,
+  signal: AbortSignal,
+): Promise<{ from?: string; kept: number }> {
+  let [read, kept] = [0, 0]
+  for (const range of ranges.filter(({ end }) => from < end))
+    for (let key = from > range.key ? from : range.key, more = true; more; ) {
+      const page = await store.range({ key, end: range.end, limit: batchSize, skipCount: true }, { signal })
+      kept += await (range === listRange ? repairEntries : repairRecords)(store, page.kvs, signal)
+      read += page.kvs.length
+      more = page.more && page.kvs.length > 0
+      key = more ? `${page.kvs.at(-1)?.key}\0` : range.end
+      if (read >= pageSize) return { from: key, kept }
+    }
+  return { kept }
+}
+
+function repairEntries(store: Store, kvs: readonly KeyValue[], signal: AbortSignal): Promise<number> {
+  const entries = kvs.map(({ key }) => key)
+  return removeStale(store, entries, signal)
+}
+
+async function repairRecords(store: Store, kvs: readonly KeyValue[], signal: AbortSignal): Promise<number> {
+  const runs = kvs.map(headIn)
+  for (const run of runs) await addEntries(store, run, signal)
+  await addMissing(store, runs, signal)
+  return runs.length
+}
+
+async function addEntries(store: Store, { path, record }: FoundRun, signal: AbortSignal): Promise<void> {
+  const states = rareStatesOf(record)
+  if (states.length === 0) return
+  const entries = await readKeys(
+    store,
+    states.map((state) => `${keys.index}${state}/${path}`),
+    { signal },
+  )
+  const then = reindex(
+    path,
+    states.filter((_, i) => entries[i] !== undefined),
+    record,
+  )
+  // Unconditional: the record may be rewritten in the same state meanwhile, and a stale entry is harmless.
+  if (then.length > 0) await store.txn({ then }, { signal })
+}
+
+/** The entries of ended workflows expire by themselves. */
+async function removeStaleEntries(store: Store, signal: AbortSignal): Promise<void> {
+  for (const state of rareStates.open) {
+    const range = prefixRange(`${keys.index}${state}/`)
+    for await (const entry of keysIn(store, range, { signal })) {
+      const key = keys.open + entry.key.slice(range.key.length)
+      const [kv] = await readKeys(store, [key], { signal })
+      if (kv !== undefined && rareStatesOf(withCodes(recordIn(kv))).includes(state)) continue
+      await store.txn(
+        { compare: [writtenAt(key, kv?.modRevision ?? 0)], then: [deleteKey(entry.key)] },
+        { signal },
+      )
+    }
+  }
+}

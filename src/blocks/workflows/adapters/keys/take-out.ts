@@ -1,0 +1,75 @@
+// Moves runs from the keys to tables. Once the store's level is raised, nobody writes these keys any more.
+import { prefixRange } from '../../../../core/base/bytes.ts'
+import { digestOf } from '../../../../core/block/digest.ts'
+import { deleteKey, recordIn, writtenAt } from '../../../../core/block/key-operations.ts'
+import { byCreation, readWholeRange } from '../../../../core/block/range-pages.ts'
+import { textFromBytes } from '../../../../core/base/bytes.ts'
+import type { Operation, Store } from '../../../../core/contracts/store.ts'
+import { hasEnded } from '../../model/run-record.ts'
+import { awaitsRepair } from '../../model/run-rules.ts'
+import type { RunHead, StoredSignal } from '../../storage/run-store.ts'
+import type { MovedRun } from '../../storage/run-tables.ts'
+import { deleteInbox } from './key-inbox.ts'
+import type { KeyRunStore } from './key-run-store.ts'
+import { deleteHistory, type KeyedHead, type PagedRun } from './paged-run.ts'
+import { keptSignalsOf, keys, transactionsPrefix } from './run-keys.ts'
+
+export const isKeyed = (run: RunHead): run is KeyedHead => 'kv' in run
+
+/** Whoever has this version in memory can tell its stamp, and so goes on in the tables. */
+export function stampOf({ kv }: KeyedHead): number {
+  return Number.parseInt(digestOf(textFromBytes(kv.value)).slice(0, 13), 16)
+}
+
+/** `undefined`: the keys do not have it. Another mover may cut these reads short, but then fails the comparison. */
+export async function takeOut(store: Store, runs: KeyRunStore, path: string): Promise<MovedRun | undefined> {
+  const run = (await runs.read(path)) as PagedRun | undefined
+  if (run === undefined) return undefined
+  const [{ record, kv }, reader] = [run, runs.inbox(path)]
+  const [hasNotes, keptRange] = [awaitsRepair(record), keptSignalsOf(record)]
+  const [inbox, cancel, kept, late, wasCancelledLate] = await Promise.all([
+    reader.read(0, () => false),
+    runs.cancellation(path),
+    record.hasKeptSignals && readWholeRange(store, keptRange),
+    hasNotes ? runs.lateSignals(run) : [],
+    hasNotes && runs.wasCancelledLate(run),
+  ])
+  const cancels = cancel === undefined ? [] : [deleteKey(keys.cancels + path)]
+  return {
+    ...{ run, stamp: stampOf(run), cancel, late, wasCancelledLate, named: reader.named },
+    untilMs: hasEnded(record) ? Number(record.until ?? (record.endMs ?? 0) + record.keepMs) : undefined,
+    inbox: inbox.map(([id, signal]) => [id, { ...signal, attachment: undefined }]),
+    kept: byCreation(kept?.kvs ?? []).map((each) => [
+      each.key.slice(keptRange.key.length),
+      recordIn<StoredSignal>(each),
+    ]),
+    compare: [writtenAt(kv.key, kv.modRevision ?? 0)],
+    then: [
+      deleteKey(kv.key),
+      ...cancels,
+      ...(reader.exists ? deleteInbox(path) : []),
+      ...deleteHistory(record),
+    ],
+  }
+}
+
+/** Indexes, and what no run refers to. Receipts and replies stay until their time is up. */
+const leftovers = [
+  ...[keys.index, keys.history, keys.mail, keys.mailboxes, keys.attachments, keys.signals, keys.cancels],
+  ...['by/', 'expiry/', 'history-expiry/'].map((name) => transactionsPrefix + name),
+]
+
+/** Call it once every run has moved. It deletes in small transactions, since each holds the store's lock. */
+export async function deleteLeftovers(store: Store, signal?: AbortSignal): Promise<void> {
+  for (const range of leftovers.map(prefixRange))
+    for (;;) {
+      const last = (
+        await store.range({ ...range, limit: 500, keysOnly: true, skipCount: true }, { signal })
+      ).kvs.at(-1)
+      if (last === undefined) break
+      await store.txn(
+        { then: [{ op: 'delete', key: range.key, end: `${last.key}\0` } satisfies Operation] },
+        { signal },
+      )
+    }
+}

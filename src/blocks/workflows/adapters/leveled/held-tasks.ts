@@ -1,0 +1,271 @@
+// A run that works in its starter needs no job. It belongs to that process's lease until it ends or has to wait. If the
+// lease ends first, any worker gives the run a job (docs/decisions/0183-a-run-is-a-row.md).
+import { withAnySignal } from '../../../../core/base/any-signal.ts'
+import { detached } from '../../../../core/base/async-context.ts'
+import { withinScope } from '../../../../core/block/call-scope.ts'
+import { staleToken } from '../../../../core/block/fencing.ts'
+import { inHandlerContext } from '../../../../core/block/handler-context.ts'
+import { outlastingTtlMs } from '../../../../core/block/outages.ts'
+import { loopFailed, reportFailure } from '../../../../core/contracts/background-failure.ts'
+import { forUpkeep } from '../../../../core/contracts/beat.ts'
+import { refusal } from '../../../../core/contracts/errors.ts'
+import { pause, settledWithin } from '../../../../core/contracts/waiting.ts'
+import type { World } from '../../../../core/contracts/world.ts'
+import type { KeptLease } from '../../../../core/leases/kept-lease.ts'
+import { currentTraceparent } from '../../../../core/messages/message.ts'
+import { handleTraced } from '../../../../core/messages/traced-handler.ts'
+import { jobScope } from '../../../queues/job-scope.ts'
+import type { QueuedJobs } from '../keys/queued-jobs.ts'
+import { type Handler, LeftToOthers, type OwnTasks, type RunJob, type Wake } from '../../storage/run-jobs.ts'
+import type { RunLevel } from './run-level.ts'
+import type { RunCommit } from '../../storage/run-store.ts'
+import { heldFence, type HeldJob, type RunTables } from '../../storage/run-tables.ts'
+
+/** One queue's share of this process. Its jobs and its held tasks count towards one `concurrency`. */
+interface Worker {
+  concurrency: number
+  handle: Handler<RunJob>
+  busy: number
+  held: number
+  /** Held tasks that have lasted. The queue's worker claims that many jobs fewer. */
+  slow: number
+  /** Claimed jobs that wait for a held task to end. */
+  readonly waiting: Set<() => void>
+}
+
+interface Task {
+  readonly queue: string
+  readonly lost: AbortController
+  done?: Promise<void> | undefined
+}
+
+const slowMs = 250
+const lookMs = 5_000
+const closeMs = 1_000
+
+export class HeldTasks implements OwnTasks {
+  readonly #world: World
+  readonly #level: RunLevel
+  readonly #jobs: QueuedJobs
+  readonly #workers = new Map<string, Worker>()
+  /** By path. */
+  readonly #tasks = new Map<string, Task>()
+  #lease: KeptLease | undefined
+  #upkeep: AbortController | undefined
+
+  constructor(world: World, level: RunLevel, jobs: QueuedJobs) {
+    this.#world = world
+    this.#level = level
+    this.#jobs = jobs
+  }
+
+  share(queue: string, concurrency: number, handle: Handler<RunJob>): Handler<RunJob> {
+    const worker = this.#workers.get(queue) ?? {
+      concurrency,
+      handle,
+      busy: 0,
+      held: 0,
+      slow: 0,
+      waiting: new Set(),
+    }
+    this.#workers.set(
+      queue,
+      Object.assign(worker, { concurrency, handle: inHandlerContext(this.#world, handle) }),
+    )
+    if (this.#upkeep === undefined) {
+      const { signal } = (this.#upkeep = new AbortController())
+      void detached(() => this.#keepUp(signal))
+    }
+    return async (job) => {
+      if (worker.held > 0 && worker.busy >= worker.concurrency) await this.#untilFree(worker)
+      else worker.busy += 1
+      await handle(job).finally(() => leave(worker))
+    }
+  }
+
+  start(commit: RunCommit): Promise<boolean | undefined> | undefined {
+    const [{ tables, hasKeys }, lease, { wake }] = [this.#level, this.#lease, commit]
+    const worker = wake && this.#workers.get(wake.queue)
+    if (wake === undefined || worker === undefined || tables === undefined || hasKeys || !lease?.isValid)
+      return undefined
+    const isFree = worker.busy < worker.concurrency && !this.#tasks.has(wake.path)
+    return isFree && !this.#jobs.isDraining(wake.queue)
+      ? this.#start(tables, lease, worker, commit, wake)
+      : undefined
+  }
+
+  running(): string[] {
+    return [...this.#tasks.keys()]
+  }
+
+  async drain(queue?: string): Promise<void> {
+    if (queue === undefined) this.#workers.clear()
+    else this.#workers.delete(queue)
+    const tasks = [...this.#tasks.values()].filter((task) => (queue ?? task.queue) === task.queue)
+    await Promise.all(tasks.map(({ done }) => done ?? Promise.resolve()))
+    if (this.#workers.size === 0 && this.#tasks.size === 0) await this.#stop()
+  }
+
+  async close(): Promise<void> {
+    this.#loseAll(refusal('closed', 'the worker is closed'))
+    await settledWithin(this.#world, this.drain(), closeMs)
+    await this.#stop()
+  }
+
+  async #start(
+    tables: RunTables,
+    lease: KeptLease,
+    worker: Worker,
+    commit: RunCommit,
+    wake: Wake,
+  ): Promise<boolean | undefined> {
+    const task: Task = { queue: wake.queue, lost: new AbortController() }
+    const traceparent = currentTraceparent()
+    this.#tasks.set(wake.path, task)
+    worker.busy += 1
+    worker.held += 1
+    const starting = tables.startHeld(commit, lease.id)
+    const run = async (token: unknown): Promise<void> => {
+      if (typeof token !== 'number') return
+      const fence = heldFence(wake.path, lease.id, token)
+      const job = { id: wake.id, data: wake.path, attempt: 1, fence, signal: task.lost.signal }
+      await this.#run(worker, task, job, { ...wake, owner: lease.id, traceparent })
+    }
+    // After a start whose outcome is unknown, the upkeep finds the run.
+    task.done = detached(() =>
+      starting
+        .then(run, () => {})
+        .finally(() => {
+          this.#tasks.delete(wake.path)
+          worker.held -= 1
+          leave(worker)
+        }),
+    )
+    const token = await starting
+    return token === 'use-queue' ? undefined : token !== false
+  }
+
+  async #run(
+    worker: Worker,
+    { lost, queue }: Task,
+    job: HeldJob,
+    {
+      owner,
+      traceparent,
+      priority,
+    }: Wake & { readonly owner: number; readonly traceparent: string | undefined },
+  ): Promise<void> {
+    const [world, tables, path] = [this.#world, this.#level.tables as RunTables, job.data]
+    const countSlow = (change: number): void => this.#jobs.reserve(queue, (worker.slow += change))
+    let stopWatching: (() => void) | undefined
+    const slow = world.timers.after(slowMs, () => {
+      countSlow(1)
+      stopWatching = tables.onRelease(path, owner, () => job.isReleased ?? lost.abort(staleToken(job.fence)))
+    })
+    const message = {
+      id: job.id,
+      header: { traceparent },
+      destination: queue,
+      endMs: Infinity,
+      signal: job.signal,
+    }
+    let hasFailed = false
+    try {
+      await handleTraced(message, () => withinScope(jobScope(message, Infinity), () => worker.handle(job)))
+    } catch (error) {
+      hasFailed = true
+      if (!job.signal.aborted) reportFailure(world, 'a workflow was interrupted; retrying', error, { queue })
+    }
+    slow.cancel()
+    stopWatching?.()
+    if (stopWatching !== undefined) countSlow(-1)
+    if (job.isReleased && !hasFailed) return
+    const wake = this.#jobs.redeliveryOf(
+      { path, record: { queue, priority } },
+      hasFailed && !job.signal.aborted,
+    )
+    // The upkeep repeats a release that fails.
+    await (job.isReleased ? tables.commit({ wake }) : tables.release(owner, wake)).catch(() => {})
+  }
+
+  /** Takes over the place of a task that ends. A job that would wait long goes back to its queue. */
+  #untilFree(worker: Worker): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const timer = this.#world.timers.after(slowMs, () => {
+        worker.waiting.delete(enter)
+        reject(new LeftToOthers('its worker is busy with runs that it has started', 0))
+      })
+      const enter = (): void => {
+        timer.cancel()
+        resolve()
+      }
+      worker.waiting.add(enter)
+    })
+  }
+
+  async #keepUp(signal: AbortSignal): Promise<void> {
+    const world = this.#world
+    const listeners = this.#jobs.works.keeper.holders?.listeners
+    let hurry = new AbortController()
+    const onDeath = (): void => hurry.abort()
+    const rest = (): Promise<void> =>
+      withAnySignal([signal, hurry.signal], (either) => pause(forUpkeep(world), lookMs, either))
+    listeners?.add(onDeath)
+    for (let isFirst = true; !signal.aborted; await rest(), isFirst = false)
+      try {
+        hurry = new AbortController()
+        // The sweep looks at the level later on.
+        const tables = isFirst || this.#level.tables ? await this.#level.look() : undefined
+        if (tables === undefined) continue
+        if (!this.#lease?.isValid) await this.#renew(signal)
+        await this.#recover(tables, signal)
+      } catch (error) {
+        await loopFailed(
+          world,
+          signal,
+          'could not look for the workflows of stopped processes; retrying',
+          error,
+        )
+      }
+    listeners?.delete(onDeath)
+  }
+
+  async #renew(signal: AbortSignal): Promise<void> {
+    const { keeper, ttlMs } = this.#jobs.works
+    const lease = await keeper.keep(outlastingTtlMs(this.#world, ttlMs), { signal })
+    if (signal.aborted) return await lease.release()
+    this.#lease = lease
+    keeper.holders?.allowTakeover(lease)
+    lease.onLost((reason) => this.#lease === lease && this.#loseAll(reason))
+  }
+
+  /** Gives a job to each run whose holder is gone, or is this process without a task for it. */
+  async #recover(tables: RunTables, signal: AbortSignal): Promise<void> {
+    const own = this.#lease?.id
+    const release = async (path: string): Promise<void> => {
+      const run = this.#tasks.has(path) ? undefined : await tables.open(path)
+      const owner = run && tables.ownerOf(run)
+      if (run && owner !== undefined && !this.#tasks.has(path))
+        await tables.release(owner, this.#jobs.redeliveryOf(run, false))
+    }
+    await Promise.all((await tables.heldBy(own, signal)).map(release))
+  }
+
+  #loseAll(reason: unknown): void {
+    for (const { lost } of this.#tasks.values()) lost.abort(reason)
+  }
+
+  async #stop(): Promise<void> {
+    const lease = this.#lease
+    this.#upkeep?.abort()
+    this.#upkeep = this.#lease = undefined
+    await lease?.release({ timeoutMs: closeMs }).catch(() => {})
+  }
+}
+
+function leave(worker: Worker): void {
+  const [enter] = worker.waiting
+  if (enter === undefined) return void (worker.busy -= 1)
+  worker.waiting.delete(enter)
+  enter()
+}

@@ -1,0 +1,343 @@
+// Follows the store's format level without a restart. A run lives in one place, and only ever moves from the keys to the
+// tables. So a read tries the keys first, and a commit first moves the runs that it touches.
+import { withAnySignal } from '../../../../core/base/any-signal.ts'
+import { isAlthingError } from '../../../../core/contracts/errors.ts'
+import { formatLevelKey } from '../../../../core/contracts/format-level.ts'
+import type { SqlTransaction } from '../../../../core/contracts/sql-transaction.ts'
+import type { CallOptions, Fence, Store, WriteOptions } from '../../../../core/contracts/store.ts'
+import type { DateSetting } from '../../../../core/contracts/values.ts'
+import { pause, untilAborted } from '../../../../core/contracts/waiting.ts'
+import type { World } from '../../../../core/contracts/world.ts'
+import { type CancelReason, hasEnded, type RunRecord, unknownRun } from '../../model/run-record.ts'
+import type { KeyedJobs } from '../../storage/keyed-jobs.ts'
+import { receipts, updateReplies } from '../keys/run-keys.ts'
+import { isKeyed, stampOf } from '../keys/take-out.ts'
+import { LeveledInbox } from './leveled-inbox.ts'
+import { LeveledSearch } from './leveled-search.ts'
+import type { RunJob } from '../../storage/run-jobs.ts'
+import { LevelRaised, RunLevel } from './run-level.ts'
+import type {
+  HeldLock,
+  InboxReader,
+  LateSignal,
+  Recipient,
+  RunChange,
+  RunCommit,
+  RunCondition,
+  RunHead,
+  RunStore,
+  SqlReads,
+  StoredRun,
+  StoredSignal,
+  TaskStart,
+  UpdateReply,
+} from '../../storage/run-store.ts'
+import { type RunTables, runFormatOf, type TableJobs } from '../../storage/run-tables.ts'
+import type { StoreChanges } from '../../storage/store-changes.ts'
+
+const movingPollMs = 250
+const isFound = (found: unknown): boolean => Boolean(found)
+
+export class LeveledRunStore implements RunStore {
+  readonly level: RunLevel
+  readonly search: LeveledSearch
+  readonly #store: Store
+  readonly #world: World
+  readonly #jobs: KeyedJobs & TableJobs
+  /** The runs that each task has moved. A save must read its run at once, so it cannot wait for that. */
+  readonly #ready = new WeakMap<RunJob, ReadonlySet<string>>()
+
+  constructor(parts: { readonly store: Store; readonly world: World }, jobs: KeyedJobs & TableJobs) {
+    this.level = new RunLevel(parts, jobs)
+    this.search = new LeveledSearch(this.level)
+    this.#store = parts.store
+    this.#world = parts.world
+    this.#jobs = jobs
+  }
+
+  head(path: string, options?: CallOptions): Promise<RunHead | undefined> {
+    return this.#read((runs) => runs.head(path, options))
+  }
+
+  open(path: string): Promise<RunHead | undefined> {
+    return this.#read((runs) => runs.open(path))
+  }
+
+  beginTask(path: string, signalId: string | undefined): Promise<TaskStart> {
+    const isInKeys = ({ head, hasInbox }: TaskStart): boolean => head !== undefined || hasInbox
+    return this.#read((runs) => runs.beginTask(path, signalId), isInKeys)
+  }
+
+  signal(path: string, id: string): Promise<StoredSignal | undefined> {
+    return this.#read((runs) => runs.signal(path, id))
+  }
+
+  cancellation(path: string): Promise<CancelReason | undefined> {
+    return this.#read((runs) => runs.cancellation(path))
+  }
+
+  recipient(path: string, receiptId: string | undefined, options?: CallOptions): Promise<Recipient> {
+    const read = async (runs: RunStore): Promise<Recipient> => {
+      const found = await runs.recipient(path, receiptId, options)
+      return runs === this.level.keys
+        ? { ...found, inbox: new LeveledInbox(this.level, path, found.inbox) }
+        : found
+    }
+    return this.#read(read, ({ head }) => head !== undefined)
+  }
+
+  inbox(path: string): InboxReader {
+    const { level } = this
+    return level.hasKeys ? new LeveledInbox(level, path) : this.#tables.inbox(path)
+  }
+
+  async load(head: RunHead, options?: CallOptions, earlier?: StoredRun): Promise<StoredRun | undefined> {
+    if (!isKeyed(head)) return await this.#tables.load(head, options)
+    const run = await this.level.keys.load(head, options, earlier && isKeyed(earlier) ? earlier : undefined)
+    return run ?? (await (await this.level.look())?.read(head.path, options))
+  }
+
+  read(path: string, options?: CallOptions): Promise<StoredRun | undefined> {
+    return this.#read((runs) => runs.read(path, options))
+  }
+
+  started(path: string, record: RunRecord): StoredRun {
+    const { tables, keys } = this.level
+    return tables?.knows(record) ? tables.started(path, record) : keys.started(path, record)
+  }
+
+  reuse(run: StoredRun, head: RunHead): boolean {
+    return isKeyed(head) ? isKeyed(run) && this.level.keys.reuse(run, head) : this.#tables.reuse(run, head)
+  }
+
+  async result(head: RunHead, options?: CallOptions): Promise<string | undefined> {
+    if (!isKeyed(head))
+      return this.level.tables ? await this.#tables.result(head, options) : head.record.result
+    return await this.level.keys.result(head, options).catch(async (error: unknown) => {
+      if (!isAlthingError(error, 'not-found') || (await this.level.look()) === undefined) throw error
+      const moved = await this.#tables.read(head.path, options)
+      if (moved === undefined) throw unknownRun(head.path)
+      return moved.record.result
+    })
+  }
+
+  async commit(commit: RunCommit, options?: WriteOptions): Promise<boolean> {
+    const done = this.level.tables
+      ? 'raised'
+      : await unlessRaised(this.level.keys.commit(forKeys(commit), options))
+    return done === 'raised' ? await this.#tables.commit(await this.#moved(commit), options) : done
+  }
+
+  advance(job: RunJob, commit: RunCommit): Promise<boolean | 'again'> {
+    const { level } = this
+    if (level.tables === undefined)
+      return unlessRaised(level.keys.advance(job, forKeys(commit))).then((done) =>
+        done === 'raised' ? 'again' : done,
+      )
+    const unmoved = (level.hasKeys ? pathsIn(commit) : []).filter(
+      (path) => this.#ready.get(job)?.has(path) !== true,
+    )
+    if (unmoved.length === 0) return level.tables.advance(job, this.#forTables(commit))
+    this.#ready.set(job, new Set([...(this.#ready.get(job) ?? []), ...unmoved]))
+    return Promise.all(unmoved.map((path) => level.move(path))).then(() => 'again')
+  }
+
+  async interrupt(run: RunHead): Promise<void> {
+    const owner = this.level.tables?.ownerOf(run)
+    if (owner !== undefined) await this.#tables.release(owner, this.#jobs.redeliveryOf(run, true))
+  }
+
+  transaction(setting: DateSetting): StoreChanges {
+    return this.level.keys.transaction(setting)
+  }
+
+  hasReceipt(id: string): Promise<boolean> {
+    return this.#read((runs) => runs.hasReceipt(id))
+  }
+
+  reply(id: string): Promise<UpdateReply | undefined> {
+    return this.#read((runs) => runs.reply(id))
+  }
+
+  lateSignals(run: RunHead): Promise<LateSignal[]> {
+    return this.#read(
+      (runs) => runs.lateSignals(run),
+      ({ length }) => length > 0,
+    )
+  }
+
+  wasCancelledLate(run: RunHead, options?: CallOptions): Promise<boolean> {
+    return this.#read((runs) => runs.wasCancelledLate(run, options))
+  }
+
+  async restoreSignals(run: RunHead): Promise<void> {
+    if (this.level.tables === undefined) await unlessRaised(this.level.keys.restoreSignals(run))
+    // A move may have taken the signals away before they were read.
+    if ((await this.level.look()) === undefined) return
+    await this.#moved({ expect: [{ is: 'unchanged', run }] })
+    await this.#tables.restoreSignals(run)
+  }
+
+  async lock(key: string, path: string, fence: Fence): Promise<HeldLock | undefined> {
+    const lock = this.level.tables ? 'raised' : await unlessRaised(this.level.keys.lock(key, path, fence))
+    if (lock !== 'raised') return lock
+    await this.level.move(path)
+    return await this.#tables.lock(key, path, fence)
+  }
+
+  heldLock(key: string, options?: CallOptions): Promise<HeldLock | undefined> {
+    return this.level.keys.heldLock(key, options)
+  }
+
+  whileEnded(ended: RunHead, write: (fence: Fence) => Promise<void>): Promise<void> {
+    return (isKeyed(ended) ? this.level.keys : this.#tables).whileEnded(ended, write)
+  }
+
+  listen(path: string, what: 'signal' | 'cancel', look: () => void, signal: AbortSignal): void {
+    const inKeys = (either: AbortSignal): Promise<never> => {
+      this.level.keys.listen(path, what, look, either)
+      return new Promise(() => {})
+    }
+    const inTables = async (): Promise<void> => this.#tables.listen(path, what, look, signal)
+    this.#wait(signal, inKeys, inTables).catch(() => {})
+  }
+
+  follow(path: string, hear: (record: RunRecord | undefined) => void): () => void {
+    const { level } = this
+    if (level.tables !== undefined) return level.tables.follow(path, hear)
+    let stop = level.keys.follow(path, hear)
+    const forget = level.onRaised(() => {
+      stop()
+      stop = this.#tables.follow(path, hear)
+    })
+    return () => {
+      forget()
+      stop()
+    }
+  }
+
+  ended(path: string, signal: AbortSignal): Promise<RunHead | undefined> {
+    const inTables = async (): Promise<RunHead | undefined> => {
+      // A reader may not be allowed to move the run. Its next commit does.
+      for (; this.level.hasKeys; await pause(this.#world, movingPollMs, signal)) {
+        signal.throwIfAborted()
+        const head = await this.head(path, { signal })
+        if (head === undefined || hasEnded(head.record)) return head
+        if (!isKeyed(head)) break
+      }
+      return await this.#tables.ended(path, signal)
+    }
+    return this.#wait(signal, (either) => this.level.keys.ended(path, either), inTables)
+  }
+
+  replied(id: string, signal: AbortSignal): Promise<UpdateReply | undefined> {
+    const inTables = (): Promise<UpdateReply | undefined> => this.#tables.replied(id, signal)
+    return this.#wait(signal, (either) => this.level.keys.replied(id, either), inTables)
+  }
+
+  /** It uses no other connection, since the user's transactions may hold them all. */
+  within(transaction: SqlTransaction, queue: string): SqlReads {
+    const { level } = this
+    const read = async <T>(ask: (reads: SqlReads) => Promise<T>): Promise<T> => {
+      const found = level.hasKeys ? await ask(level.keys.within(transaction, queue)) : undefined
+      if (found) return found
+      const isRaised =
+        level.tables ?? (await this.#jobs.sqlOf?.(queue).sql.readKey(transaction, formatLevelKey))
+      if (isRaised === undefined) return found as T
+      const tables =
+        level.tables ??
+        (await runFormatOf(this.#store))?.open({ store: this.#store, world: this.#world }, this.#jobs)
+      const isOwn = tables !== level.tables
+      return await ask((tables as RunTables).within(transaction, queue)).finally(
+        () => isOwn && void tables?.close(),
+      )
+    }
+    return {
+      record: (path) => read((reads) => reads.record(path)),
+      hasReceipt: (id) => read((reads) => reads.hasReceipt(id)),
+    }
+  }
+
+  async sweep(nowMs: number, signal: AbortSignal): Promise<void> {
+    const tables = await this.level.look()
+    if (tables === undefined) return void (await unlessRaised(this.level.keys.sweep(nowMs, signal)))
+    await tables.sweep(nowMs, signal)
+    for (const expiry of [receipts, updateReplies]) await expiry.sweep(this.#store, nowMs, signal)
+  }
+
+  get #tables(): RunTables {
+    return this.level.tables as RunTables
+  }
+
+  async #read<T>(
+    read: (runs: RunStore) => Promise<T>,
+    isInKeys: (found: T) => boolean = isFound,
+  ): Promise<T> {
+    const { level } = this
+    if (level.hasKeys) {
+      const found = await read(level.keys)
+      if (isInKeys(found) || (await level.look()) === undefined) return found
+    }
+    return await read(this.#tables)
+  }
+
+  async #wait<T>(
+    signal: AbortSignal,
+    inKeys: (either: AbortSignal) => Promise<T | undefined>,
+    inTables: () => Promise<T | undefined>,
+  ): Promise<T | undefined> {
+    const { level } = this
+    if (level.tables === undefined) {
+      const raised = new AbortController()
+      const forget = level.onRaised(() => raised.abort())
+      const found = await withAnySignal([signal, raised.signal], (either) =>
+        untilAborted(inKeys(either), either),
+      )
+        .catch((error: unknown) => (raised.signal.aborted ? undefined : Promise.reject(error)))
+        .finally(forget)
+      if (found !== undefined || (await level.look()) === undefined) return found
+    }
+    return await inTables()
+  }
+
+  async #moved(commit: RunCommit): Promise<RunCommit> {
+    if (this.level.hasKeys) await Promise.all(pathsIn(commit).map((path) => this.level.move(path)))
+    return this.#forTables(commit)
+  }
+
+  #forTables(commit: RunCommit): RunCommit {
+    const tables = this.#tables
+    return withEach(commit, (each) => {
+      if ('run' in each && isKeyed(each.run)) tables.adopt(each.run, stampOf(each.run))
+      return 'inbox' in each && each.inbox instanceof LeveledInbox
+        ? { ...each, inbox: each.inbox.inTables(tables) }
+        : each
+    })
+  }
+}
+
+function forKeys(commit: RunCommit): RunCommit {
+  return withEach(commit, (each) =>
+    'inbox' in each && each.inbox instanceof LeveledInbox ? { ...each, inbox: each.inbox.reader } : each,
+  )
+}
+
+function withEach(
+  commit: RunCommit,
+  map: <Each extends RunCondition | RunChange>(each: Each) => Each,
+): RunCommit {
+  return { ...commit, expect: commit.expect?.map(map), changes: commit.changes?.map(map) }
+}
+
+function pathsIn({ expect = [], changes = [] }: RunCommit): string[] {
+  const paths = [...expect, ...changes].flatMap((each) => {
+    if ('run' in each) return each.run.path
+    if ('inbox' in each) return each.inbox instanceof LeveledInbox ? each.inbox.path : []
+    return 'path' in each ? each.path : []
+  })
+  return [...new Set(paths)]
+}
+
+function unlessRaised<T>(work: Promise<T>): Promise<T | 'raised'> {
+  return work.catch((error: unknown) => (error instanceof LevelRaised ? 'raised' : Promise.reject(error)))
+}

@@ -1,0 +1,120 @@
+import { endingWith } from '../../../../core/base/ending-with.ts'
+import { decorated } from '../../../../core/base/decorated.ts'
+import { detached } from '../../../../core/base/async-context.ts'
+import { writtenAt } from '../../../../core/block/key-operations.ts'
+import { SharedReads } from '../../../../core/block/shared-reads.ts'
+import { formatLevelIn, formatLevelKey } from '../../../../core/contracts/format-level.ts'
+import type { Store } from '../../../../core/contracts/store.ts'
+import type { Timer, World } from '../../../../core/contracts/world.ts'
+import { KeyRunStore } from '../keys/key-run-store.ts'
+import type { KeyedJobs } from '../../storage/keyed-jobs.ts'
+import { takeOut } from '../keys/take-out.ts'
+import { type RunTables, runFormatOf, type TableJobs } from '../../storage/run-tables.ts'
+
+/** A write to the keys has found that the level is raised, and has changed nothing. */
+export class LevelRaised extends Error {}
+
+const isFirstLevel = writtenAt(formatLevelKey, 0)
+const lookMs = 2_000
+
+/** What this process knows of its store's level, and the run store of each level. */
+export class RunLevel {
+  /** Each of its writes requires the first level, and otherwise throws {@link LevelRaised}. */
+  readonly keys: KeyRunStore
+  /** Set once the level is known to be raised. */
+  tables: RunTables | undefined
+  /** Some runs may be in the keys. */
+  hasKeys = true
+  readonly #store: Store
+  readonly #world: World
+  readonly #jobs: TableJobs
+  readonly #reads: SharedReads
+  readonly #waiting = new Set<() => void>()
+  #timer: Timer | undefined
+  #isClosed = false
+
+  constructor(
+    { store, world }: { readonly store: Store; readonly world: World },
+    jobs: KeyedJobs & TableJobs,
+  ) {
+    this.#store = store
+    this.#world = world
+    this.#jobs = jobs
+    this.#reads = new SharedReads(store, world)
+    const txn: Store['txn'] = async (request, options) => {
+      const { compare = [], then = [] } = request
+      if (compare.length === 0 && then.every(({ op }) => op === 'range'))
+        return await store.txn(request, options)
+      if (this.tables !== undefined) throw new LevelRaised()
+      // The other branch of a sweep deletes only what is due.
+      const reply = await store.txn({ ...request, compare: [...compare, isFirstLevel] }, options)
+      return reply.succeeded ? reply : await this.#unlessRaised(reply)
+    }
+    const write: KeyedJobs['write'] = async ({ compare, then }, ...rest) =>
+      (await jobs.write({ compare: [...compare, isFirstLevel], then }, ...rest)) ||
+      (await this.#unlessRaised(false))
+    this.keys = new KeyRunStore(
+      { store: decorated(store, { txn }), world },
+      decorated<KeyedJobs>(jobs, { write }),
+    )
+  }
+
+  /** Reads the level now. Resolves with the tables if it is raised. */
+  async look(): Promise<RunTables | undefined> {
+    if (!this.hasKeys) return this.tables
+    const { level, isMoving } = formatLevelIn((await this.#reads.read([formatLevelKey]))[0])
+    if (level === 1) return this.tables
+    const format = await runFormatOf(this.#store)
+    if (this.tables === undefined) {
+      this.tables = format?.open({ store: this.#store, world: this.#world }, this.#jobs)
+      if (this.#isClosed) void this.tables?.close()
+    }
+    if (isMoving !== true) this.hasKeys = false
+    for (const raised of this.#waiting) if (this.#waiting.delete(raised)) raised()
+    return this.tables
+  }
+
+  /** Moves the run to the tables, if the keys have it. */
+  async move(path: string): Promise<void> {
+    const moved = this.hasKeys ? await takeOut(this.#store, this.keys, path) : undefined
+    if (moved !== undefined) await this.tables?.import(moved)
+  }
+
+  /** A watch of the keys hears nothing of the raise, so this polls for it. Returns what stops that. */
+  onRaised(raised: () => void): () => void {
+    this.#waiting.add(raised)
+    this.#poll()
+    return () => void this.#waiting.delete(raised)
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#timer?.cancel()
+    await this.tables?.close()
+  }
+
+  #poll(): void {
+    if (this.#waiting.size === 0 || this.#isClosed) return
+    const look = async (): Promise<void> => {
+      // The watches report an outage.
+      if (this.#waiting.size > 0) await this.look().catch(() => {})
+      this.#timer = undefined
+      this.#poll()
+    }
+    this.#timer ??= detached(() => this.#world.timers.after(lookMs, () => void look()))
+  }
+
+  async #unlessRaised<T>(refused: T): Promise<T> {
+    if ((await this.look()) !== undefined) throw new LevelRaised()
+    return refused
+  }
+}
+
+/** For a caller that only searches or moves runs, and so adds no job. */
+export async function withRunLevel<T>(
+  parts: { readonly store: Store; readonly world: World },
+  use: (level: RunLevel) => Promise<T>,
+): Promise<T> {
+  const level = new RunLevel(parts, {} as KeyedJobs & TableJobs)
+  return await endingWith(use(level), () => level.close())
+}

@@ -1,0 +1,45 @@
+import { jobOfSignal } from '../storage/run-jobs.ts'
+import type { RunCommit } from '../storage/run-store.ts'
+import type { RunParts } from './run-parts.ts'
+import { placeOf, queueOf, type RunEnd, type RunRecord } from '../model/run-record.ts'
+
+/** Whether a parent still waits for this run. */
+export async function hasOpenParent({ runs }: RunParts, { parent }: RunRecord): Promise<boolean> {
+  return parent !== undefined && (await runs.open(parent.path)) !== undefined
+}
+
+/** The part of a child's last commit that tells its parent. It is refused if the parent has ended. */
+export function toParent(
+  { jobs }: RunParts,
+  { parent, cause, seed, priority }: RunRecord,
+  end: RunEnd,
+): RunCommit {
+  if (parent === undefined) return {}
+  const { path, mail: id } = parent
+  const signal = end.state === 'completed' ? { value: end.result } : { error: endText(end), cause }
+  return {
+    expect: [{ is: 'open', path }],
+    changes: [{ do: 'send', path, id, signal }],
+    // The job of an earlier ending may still be there.
+    wake: {
+      queue: queueOf(placeOf(path).name),
+      path,
+      id: seed === undefined ? jobOfSignal(id) : jobs.newId(),
+      // A child has its parent's.
+      priority,
+    },
+  }
+}
+
+export function endText({ state, error }: Pick<RunRecord, 'state' | 'error'>): string {
+  return `was ${state === 'terminated' ? 'terminated' : 'rolled back'}: ${error}`
+}
+
+/** One commit with the conditions and changes of all, and the last job among them. */
+export function joined(...commits: readonly RunCommit[]): RunCommit {
+  return {
+    ...commits.reduce((all, each) => ({ ...all, ...each }), {}),
+    expect: commits.flatMap(({ expect = [] }) => expect),
+    changes: commits.flatMap(({ changes = [] }) => changes),
+  }
+}

@@ -1,0 +1,25 @@
+import { currentOperation } from '../../../core/contracts/tracing.ts'
+import { countWork } from '../../../core/contracts/work-meter.ts'
+import { placeOf, type RunRecord } from '../model/run-record.ts'
+
+/** Lets the workflow's id find the current span. */
+export function traceWorkflow(path: string): void {
+  const operation = currentOperation()
+  if (operation === undefined) return
+  const { name, id } = placeOf(path)
+  operation.set({ 'althing.workflow.name': name, 'althing.workflow.id': id })
+}
+
+/** Tells the span of a task what the workflow waits for until its next task. */
+export function traceSuspension({ steps }: RunRecord): void {
+  const operation = currentOperation()
+  const step = operation && steps.findLast(({ state }) => state === 'open')
+  if (step === undefined || (step.kind === 'step' && step.dueMs === undefined)) return
+  operation?.set({ 'althing.workflow.waits_in': step.kind, 'althing.workflow.waits_for': step.name })
+}
+
+export function countWorkflow(path: string, { state, atMs, endMs = atMs, dueMs, run }: RunRecord): void {
+  // A delay is no part of its duration.
+  const fromMs = dueMs ?? (run?.number === 1 ? run.atMs : atMs)
+  countWork('workflow', placeOf(path).name, Math.max(0, endMs - fromMs), state !== 'completed')
+}

@@ -1,0 +1,347 @@
+import type { Duration } from '../../../core/base/duration.ts'
+import type { Fence } from '../../../core/block/fencing.ts'
+import type { BackoffOption } from '../../../core/retries/retry-policy.ts'
+import type { StoreChanges } from '../storage/store-changes.ts'
+import type { SqlDatabase } from '../sql/sql-database.ts'
+import type { IsolationLevel } from '../sql/transaction-options.ts'
+
+/** The context passed to a step's function. */
+export interface StepContext {
+  /**
+   * An idempotency key to pass to the services that you call. It is the same for all attempts of this step.
+   * The compensation has a different key.
+   */
+  readonly key: string
+  /** The number of this attempt, starting at 1. */
+  readonly attempt: number
+  /** A fencing token that increases whenever another process takes over the workflow. */
+  readonly token: number
+  /** Fires when this attempt should stop, for example after its timeout or a cancellation. */
+  readonly signal: AbortSignal
+}
+
+/** The context passed to a step's function. */
+export interface RunningStep extends StepContext {
+  /**
+   * The last value that an earlier attempt passed to `heartbeat`. Heartbeats from its final second may be
+   * missing.
+   */
+  readonly progress: unknown
+  /** Reports that the step is alive, with optional JSON progress. After a cancellation, `signal` then fires. */
+  heartbeat(this: void, progress?: unknown): void
+}
+
+/** The context passed to a step's `compensate` function. */
+export interface CompensationContext extends StepContext {
+  /** The idempotency `key` of the original step. Use it to find the effect to undo. */
+  readonly stepKey: string
+}
+
+/** Retry, timeout and compensation options of a step. */
+export interface StepOptions<Result = unknown> {
+  /** Undoes the step. `result` is `undefined` if the step failed or was interrupted: it may or may not have happened. */
+  compensate?(result: Result | undefined, context: StepContext): unknown
+  /**
+   * The maximum number of attempts. Throw `reject(reason)` to fail without further retries. Default 3, or 10
+   * with `compatibility: '0.5'`.
+   */
+  readonly attempts?: number
+  /**
+   * The delay between attempts of the step, and of its compensation. It doubles after each failure. Default
+   * `{ first: '200ms', max: '30s' }`. With `compatibility: '0.5'`, a step's own delays go from 1 s to 1 h.
+   */
+  readonly backoff?: BackoffOption
+  /** The time limit for each attempt. Default `'5m'`. */
+  readonly timeout?: Duration
+}
+
+/** Options for `workflow.step`. */
+export interface WorkflowStepOptions<Result = unknown> extends StepOptions<Result> {
+  /**
+   * Undoes the step when the workflow rolls back. `result` is `undefined` if the step failed or was interrupted,
+   * so its effect may or may not have happened.
+   */
+  compensate?(result: Result | undefined, context: CompensationContext): unknown
+  /**
+   * An attempt fails after this long without a heartbeat. With `compatibility: '0.7'`, a chunk of its live output
+   * counts as one. If it is set, `timeout` defaults to no limit.
+   */
+  readonly heartbeatTimeout?: Duration
+  /**
+   * A failure is not retried once this time has passed since the step began, or if its `Retry-After` reaches
+   * beyond that. It interrupts no attempt. Default: no limit.
+   */
+  readonly retryFor?: Duration
+  /**
+   * How long a timed-out attempt may take to stop. The next attempt and the compensation wait for it. After
+   * that it is abandoned, and a rollback lists it in `status.unresolved`. Default: the step's `timeout`, but
+   * between 10 seconds and 1 minute.
+   */
+  readonly stopTimeout?: Duration
+}
+
+/** An update whose sender is waiting. Await `reply` or `reject`; only the first call counts. */
+export interface Update<Value = unknown, Reply = unknown> {
+  /** The payload passed to `handle.update`. */
+  readonly value: Value
+  /** Makes `handle.update` return this result: JSON of up to 64 KiB. */
+  reply(this: void, result: Reply): Promise<void>
+  /** Makes `handle.update` throw `failed`, with a copy of this error as its `cause`. The workflow continues. */
+  reject(this: void, error: unknown): Promise<void>
+}
+
+/** Options for `workflow.createToken`. */
+export interface WorkflowTokenOptions {
+  /** How long the token takes an answer, counted from its creation. Default `'7d'`. */
+  readonly timeout?: Duration
+}
+
+/** A question that a run has asked, and that takes one answer. */
+export interface WorkflowToken<Value = unknown> {
+  /** The secret to pass to `workflows.resolveToken`. It is safe in a URL, and reveals the run's name and id. */
+  readonly token: string
+  /** When it expires, in Unix milliseconds. */
+  readonly expiresAtMs: number
+  /**
+   * Waits for the answer, which may have come already. Every call returns the same one. It can be a member of a `race`.
+   * @throws `timeout` once the token has expired without an answer.
+   */
+  wait(this: void): Promise<Value>
+}
+
+/** Options for `workflow.transaction`. */
+export interface TransactionOptions<Data, Result> extends Omit<StepOptions, 'compensate'> {
+  /** Undoes the step, once, in a transaction of its own. It runs only if the step has committed. */
+  compensate?(data: Data, result: Result): unknown
+  /**
+   * The isolation level of a SQL step and its compensation. If it is set, a serialization failure or deadlock
+   * reruns the transaction up to 50 times within one attempt. Default: the database's own level.
+   */
+  readonly isolation?: IsolationLevel
+}
+
+/** Options for `workflow.child`. */
+export interface ChildOptions<Result> {
+  /**
+   * The child's id. If a run has it already, the step gets that run's outcome, and never cancels or compensates it.
+   * Before `compatibility: '0.6'`, the step fails instead. Default: a generated id.
+   */
+  readonly id?: string
+  /** Groups the child with other runs, for `search` and any `perKey` limits of its definition. Default: none. */
+  readonly key?: string
+  /** Up to 10 labels by which `search` finds the child. It does not inherit its parent's. Default: none. */
+  readonly tags?: readonly string[]
+  /**
+   * Rolls the child back unless it has ended or passed its point of no return within this time. Default: no
+   * limit.
+   */
+  readonly timeout?: Duration
+  /** Undoes a child that has completed. One that is still running is cancelled, and undoes its own steps. */
+  compensate?(result: Result, context: CompensationContext): unknown
+}
+
+/** A handle from `workflows.open`, `choreography` or `coordinator`. */
+export interface ChildWorkflow<Input, Result> {
+  readonly name: string
+  /** Starts the workflow and waits for its result. */
+  run(input: Input): Promise<Result>
+}
+
+/** Options for `workflow.race`. */
+export interface RaceOptions {
+  /** Waits for the losers to stop, and runs their `compensate` functions before the race settles. Default false. */
+  readonly compensateLosers?: boolean
+}
+
+/** The result of a race: the branch that finished first. */
+export type Winner<Members> = {
+  [Name in keyof Members]: { readonly name: Name; readonly value: Awaited<Members[Name]> }
+}[keyof Members]
+
+/**
+ * The context of a workflow. After a crash or a wait, the workflow function is replayed from its
+ * start, and finished steps return their stored results. It must therefore be deterministic: put all I/O
+ * inside steps, and await only calls of this context. Reusing a step name, as in a loop, creates a new step.
+ */
+export interface WorkflowContext {
+  /** The id of this workflow. */
+  readonly id: string
+  /**
+   * Runs a function with retries, and stores its result: JSON of up to 16 MiB. It runs at least once, so pass
+   * `key` on as an idempotency key. Use `Promise.all` for parallel steps.
+   * @throws `failed` after the last attempt. Its `cause` has the original error's name, code and message.
+   *
+   * @example
+   * ```ts
+   * declare function charge(cents: number, key: string): Promise<string>
+   * declare function refund(chargeKey: string): Promise<void>
+   * althing.workflows.open('pay', async (workflow, cents: number) => {
+   *   return await workflow.step('charge', ({ key }) => charge(cents, key), {
+   *     compensate: (_receipt, { stepKey }) => refund(stepKey),
+   *   })
+   * })
+   * ```
+   */
+  step<Result>(
+    name: string,
+    run: (context: RunningStep) => Result | Promise<Result>,
+    options?: WorkflowStepOptions<Result>,
+  ): Promise<Result>
+  /**
+   * Runs a step that takes effect exactly once: its writes to `althing.store` commit together with its
+   * result.
+   *
+   * @example
+   * ```ts
+   * althing.workflows.open('count', async (workflow) => {
+   *   await workflow.transaction('add', async (data) => {
+   *     data.put('total', ((await data.get<number>('total')) ?? 0) + 1)
+   *   })
+   * })
+   * ```
+   */
+  transaction<Result>(
+    name: string,
+    run: (data: StoreChanges, context: StepContext) => Result | Promise<Result>,
+    options?: TransactionOptions<StoreChanges, Result>,
+  ): Promise<Result>
+  /**
+   * Runs a step that takes effect exactly once, in a transaction of your SQL database. That transaction also
+   * stores the result in the table `althing_steps`.
+   */
+  transaction<Connection, Result>(
+    name: string,
+    database: SqlDatabase<Connection>,
+    run: (connection: Connection, context: StepContext) => Result | Promise<Result>,
+    options?: TransactionOptions<Connection, Result>,
+  ): Promise<Result>
+  /**
+   * Starts a child workflow exactly once, and waits for its result.
+   * @throws `failed` if the child is rolled back.
+   *
+   * @example
+   * ```ts
+   * const shipping = althing.workflows.open<string, string>('shipping')
+   * althing.workflows.open('order', (workflow, sku: string) => workflow.child('ship', shipping, sku))
+   * ```
+   */
+  child<Input, Result>(
+    name: string,
+    workflow: ChildWorkflow<Input, Result>,
+    input: Input,
+    options?: ChildOptions<Result>,
+  ): Promise<Result>
+  /**
+   * Waits on a durable timer, which survives restarts and occupies no worker. A negative number ends
+   * the sleep at once, so `atMs - workflow.now()` is safe for a time that has passed.
+   *
+   * @example
+   * ```ts
+   * althing.workflows.open('trial', async (workflow, user: string) => {
+   *   await workflow.sleep('trial period', '14d')
+   *   await workflow.step('remind', () => console.log(`remind ${user}`))
+   * })
+   * ```
+   */
+  sleep(name: string, duration: Duration): Promise<void>
+  /**
+   * Waits for a signal with this name, and returns its payload. Signals sent earlier are buffered, and
+   * received oldest first.
+   * @throws `timeout` if none arrives within `timeout`. By default there is no limit.
+   *
+   * @example
+   * ```ts
+   * type Signals = { approved: { by: string } }
+   * const reviews = althing.workflows.open<void, string, Signals>('review', async (workflow) => {
+   *   return (await workflow.waitFor('approved', { timeout: '3d' })).by
+   * })
+   * const { id } = await reviews.start()
+   * await reviews.signal(id, 'approved', { by: 'ada' })
+   * ```
+   */
+  waitFor<Value = unknown>(name: string, options?: { readonly timeout?: Duration }): Promise<Value>
+  /**
+   * Waits for an update with this name, sent by `handle.update`. Unlike a signal, it gets a reply. It can be a
+   * member of a `race`.
+   * @throws `timeout` if none arrives within `timeout`. By default there is no limit.
+   *
+   * @example
+   * ```ts
+   * althing.workflows.open('booking', async (workflow, nights: number) => {
+   *   const update = await workflow.waitForUpdate<number, number>('add nights')
+   *   if (update.value < 1) await update.reject(new RangeError('add at least one night'))
+   *   else await update.reply(nights + update.value)
+   * })
+   * ```
+   */
+  waitForUpdate<Value = unknown, Reply = unknown>(
+    name: string,
+    options?: { readonly timeout?: Duration },
+  ): Promise<Update<Value, Reply>>
+  /**
+   * Creates an unguessable token, with which any process can answer this run once, as for an approval.
+   *
+   * @example
+   * ```ts
+   * althing.workflows.open('refund', async (workflow) => {
+   *   const { token, wait } = await workflow.createToken<boolean>('approval', { timeout: '3d' })
+   *   await workflow.step('ask', () => console.log(`https://example.com/approve/${token}`))
+   *   return await wait()
+   * })
+   * ```
+   */
+  createToken<Value = unknown>(name: string, options?: WorkflowTokenOptions): Promise<WorkflowToken<Value>>
+  /**
+   * Waits for the first of several `step`, `sleep`, `waitFor` or `child` calls to settle, and cancels the
+   * others. A cancelled `waitFor` consumes no signal. A losing step may still take effect: a rollback
+   * compensates it, and a workflow that completes lists it in `status.unresolved`. A losing sleep or wait can join
+   * a later race, and keeps its deadline.
+   *
+   * @example
+   * ```ts
+   * althing.workflows.open('invoice', async (workflow) => {
+   *   const first = await workflow.race({ paid: workflow.waitFor('paid'), late: workflow.sleep('due', '30d') })
+   *   return first.name
+   * })
+   * ```
+   */
+  race<Members extends Readonly<Record<string, Promise<unknown>>>>(
+    members: Members,
+    options?: RaceOptions,
+  ): Promise<Winner<Members>>
+  /**
+   * Disables rollback from here on. A step that fails afterwards is retried, and eventually parked for an
+   * operator.
+   */
+  pointOfNoReturn(): Promise<void>
+  /**
+   * Acquires an application-level lock by name, which the workflow holds until it ends, even across crashes.
+   * Fails if the lock is not free within `waitTimeout` (default `'30s'`). With `failCycles`, a deadlock
+   * fails it early. That is the default with `compatibility: '0.5'`.
+   */
+  lock(
+    name: string,
+    options?: { readonly waitTimeout?: Duration; readonly failCycles?: boolean },
+  ): Promise<Fence>
+  /** Ends this run as if it had completed, and starts the function again with an empty history. It keeps the id, the published state and unread signals. */
+  continueAsNew(input?: unknown): Promise<never>
+  /**
+   * Versions a change to the workflow's code. Returns false in workflows that passed this point before the
+   * change, and true in all others.
+   */
+  patched(name: string): boolean
+  /** Publishes JSON of up to 64 KiB, which others read with `state(id)`. */
+  setState(value: unknown): void
+  /**
+   * A replay-safe `Date.now()`. Returns the time at which the latest step or wait ended. A delayed or scheduled
+   * run begins with its due time, even if it is late.
+   */
+  now(): number
+  /** A replay-safe `Math.random()`. */
+  random(): number
+  /** A replay-safe `crypto.randomUUID()`. */
+  uuid(): string
+}
+
+/** @deprecated Use `WorkflowContext`. */
+export type Saga = WorkflowContext

@@ -1,0 +1,159 @@
+import type { World } from '../../../core/contracts/world.ts'
+import { parkedReason, parkedStep } from './lifecycle.ts'
+import {
+  hasEnded,
+  isDelayed,
+  mayBeCancelled,
+  placeOf,
+  queuedJob,
+  runKinds,
+  type RunRecord,
+  type StepRecord,
+  type UnresolvedEffect,
+} from './run-record.ts'
+import { unresolvedOf } from './unresolved.ts'
+import { runWord } from './run-word.ts'
+
+export const stepStates = [
+  'running',
+  'retrying',
+  'waiting',
+  'done',
+  'failed',
+  'undoing',
+  'undone',
+  'dropped',
+] as const
+const openStates: readonly string[] = ['running', 'retrying', 'waiting', 'undoing']
+export const runActions = ['cancel', 'retry', 'skip'] as const
+
+/** The current state of one step, wait or child. */
+export interface StepStatus {
+  /** The step's name. Repeated names get the suffixes `#2`, `#3` and so on. */
+  readonly name: string
+  /**
+   * The step's state. `undoing` and `undone` mean that its compensation is running or has finished. `dropped`
+   * means that the step lost a race, or that the workflow stopped first.
+   */
+  readonly state: (typeof stepStates)[number]
+  /** The number of attempts so far. */
+  readonly attempts: number
+  /** The error of the last attempt, if it failed. */
+  readonly error?: string
+  /** When the next attempt starts, or the sleep or wait ends, in Unix milliseconds. */
+  readonly dueMs?: number
+}
+
+export const shownKinds = [...runKinds, 'workflow'] as const
+
+/** The `kind` of a status under any `compatibility` setting. */
+export type WorkflowKind = (typeof shownKinds)[number]
+
+/** The current state of a workflow or transaction. */
+export interface WorkflowStatus extends Pick<RunRecord, 'state' | 'atMs' | 'endMs' | 'error' | 'parked'> {
+  /**
+   * What it is. With `compatibility: '0.7'`, `'workflow'` replaces `'saga'`. The type keeps the earlier values, so
+   * that earlier programs compile: compare `kind as WorkflowKind`.
+   */
+  readonly kind: RunRecord['kind']
+  /** The name that the workflow or coordinator was defined with. */
+  readonly name: string
+  readonly id: string
+  /** The `key` that it was started with. */
+  readonly key?: string
+  /** The `tags` that it was started with. */
+  readonly tags?: readonly string[]
+  /** The workflow that started it with `workflow.child`. */
+  readonly parent?: { readonly name: string; readonly id: string }
+  /** For a run with a key: true until its turn has come. */
+  readonly isQueued?: boolean
+  /** While it waits for its `delay` or `at`: when it is due, in Unix milliseconds. */
+  readonly dueMs?: number
+  /** The `priority` that it was started with, unless that is 0. */
+  readonly priority?: number
+  /** Whether the transaction commits or aborts. Absent until that is decided. */
+  readonly decision?: 'commit' | 'abort'
+  /** The steps so far. In a commit protocol, each step is one call to a participant. */
+  readonly steps: readonly StepStatus[]
+  /**
+   * Once the workflow has ended: the steps and children that may have taken effect, but are neither part of its
+   * result nor safely compensated. Absent if there are none.
+   */
+  readonly unresolved?: readonly UnresolvedEffect[]
+  /** The names of the steps in progress. */
+  readonly openSteps: readonly string[]
+  /** The actions that an operator can currently take without breaking a guarantee. */
+  readonly actions: readonly (typeof runActions)[number][]
+}
+
+/** Inputs and results are left out: they may hold what an operator should not see. */
+export function statusOf(path: string, record: RunRecord): WorkflowStatus {
+  const { kind, state, atMs, endMs, error } = record
+  const parked = parkedReason(record)
+  const { name, id } = placeOf(path)
+  const isForward = state === 'running' || state === 'completed'
+  const steps = record.steps.map((step) => stepStatus(step, record))
+  const isDue = steps.some((step) => step.error !== undefined && step.dueMs !== undefined)
+  const isSafe = {
+    cancel: mayBeCancelled(record),
+    retry: !hasEnded(record) && (parked !== undefined || isDue),
+    skip: parkedStep(record) !== undefined || (state === 'running' && record.bug?.isMismatch === true),
+  }
+  const decision =
+    mayBeCancelled(record) || state === 'terminated' ? undefined : isForward ? 'commit' : 'abort'
+  const unresolved = unresolvedOf(record)
+  return {
+    name,
+    id,
+    kind,
+    state,
+    atMs,
+    endMs,
+    error,
+    parked,
+    decision,
+    ...(record.turn && { key: record.turn.key, isQueued: record.job === queuedJob }),
+    ...(isDelayed(record) && { dueMs: record.dueMs }),
+    ...(record.priority && { priority: record.priority }),
+    ...(record.tags && { tags: record.tags }),
+    ...(record.parent && { parent: placeOf(record.parent.path) }),
+    steps,
+    ...(unresolved.length > 0 && { unresolved }),
+    openSteps: steps.filter((step) => openStates.includes(step.state)).map((step) => step.name),
+    actions: runActions.filter((action) => isSafe[action]),
+  }
+}
+
+/** The status as a caller with this setting gets it. Stored records keep the kind `saga`. */
+export function worded<Status extends Pick<WorkflowStatus, 'kind'>>(world: World, status: Status): Status {
+  return status.kind === 'saga' ? { ...status, kind: runWord(world) } : status
+}
+
+export function isFailing({ steps }: WorkflowStatus): boolean {
+  return steps.some(
+    ({ state, error }) => error !== undefined && (state === 'retrying' || state === 'undoing'),
+  )
+}
+
+function stepStatus(step: StepRecord, record: RunRecord): StepStatus {
+  const { name, undo } = step
+  const work = undo !== undefined && (undo.attempts > 0 || undo.state === 'done') ? undo : step
+  const { attempts, error, dueMs } = work
+  if (work.state === 'done') return { name, attempts, state: work === undo ? 'undone' : 'done' }
+  if (step.child?.state === 'cancelled' && record.state === 'compensating')
+    return { name, attempts, state: 'undoing' }
+  if (work === step && step.isLost === true) return { name, attempts, state: 'dropped' }
+  if (work.state === 'failed') return { name, attempts, error, state: 'failed' }
+  if (work === undo && !hasEnded(record)) return { name, attempts, error, dueMs, state: 'undoing' }
+  if (record.state !== 'running') return { name, attempts, error, state: 'dropped' }
+  return {
+    name,
+    attempts,
+    error,
+    dueMs,
+    state: step.kind !== 'step' ? 'waiting' : error === undefined ? 'running' : 'retrying',
+  }
+}
+
+/** @deprecated Use `WorkflowStatus`. */
+export type SagaStatus = WorkflowStatus

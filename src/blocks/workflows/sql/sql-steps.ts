@@ -1,0 +1,128 @@
+import type { World } from '../../../core/contracts/world.ts'
+import { reject, wishOf } from '../../../core/retries/retry-errors.ts'
+import { digestOf } from '../../../core/block/digest.ts'
+import type { SqlDatabase } from './sql-database.ts'
+import { SqlTable } from './sql-table.ts'
+import type { SqlTransactionSettings } from './transaction-options.ts'
+import { textWithin } from '../model/bugs.ts'
+import { valueIn } from '../model/values.ts'
+import type { DateSetting } from '../../../core/contracts/values.ts'
+import { keeps } from '../../../core/contracts/compatibility.ts'
+import { sqlFailureOf } from '../../../core/contracts/sql-transaction.ts'
+
+interface Row {
+  /** JSON text. `null`: the step was given up, and may not commit any more. */
+  readonly result: string | null
+}
+
+type Found = { readonly result: unknown } | undefined
+
+/** An attempt that is later than this could commit again. */
+const rowKeptMs = 30 * 86_400_000
+
+const known = new WeakMap<object, unknown>()
+
+/** Steps in the user's database. A row in the step's own transaction holds its result, so a repeat finds it and runs nothing. */
+export class SqlSteps<Connection> {
+  readonly #table: SqlTable<Connection>
+  #created: Promise<unknown> | undefined
+
+  /** Throws `invalid-argument`. */
+  static of<Connection>(world: World, database: SqlDatabase<Connection>): SqlSteps<Connection> {
+    const steps = (known.get(database) as SqlSteps<Connection> | undefined) ?? new SqlSteps(world, database)
+    known.set(database, steps)
+    return steps
+  }
+
+  private constructor(world: World, database: SqlDatabase<Connection>) {
+    this.#table = new SqlTable(world, database, 'althing_steps')
+  }
+
+  run(
+    key: string,
+    signal: AbortSignal,
+    work: (connection: Connection) => unknown,
+    settings?: SqlTransactionSettings,
+    dates: DateSetting = this.#table.world,
+  ): Promise<unknown> {
+    return this.#withRow(key, { ...settings, signal }, async (connection, row) => {
+      if (row?.result === null) throw reject('the SQL step was abandoned, and can no longer commit')
+      if (row !== undefined) return valueIn(row.result)
+      const result = textWithin(dates, 'its result', await work(connection))
+      await this.#table.afterWork(
+        connection,
+        'update TABLE set result = ? where id = ?',
+        result,
+        digestOf(key),
+      )
+      signal.throwIfAborted()
+      return valueIn(result)
+    }).catch((error: unknown) => {
+      throw violatesConstraint(error) && !keeps(dates, 'sql-constraints') ? reject(error as Error) : error
+    })
+  }
+
+  /** Afterwards the step has committed, or never will. */
+  shutOut(key: string, settings: SqlTransactionSettings = {}): Promise<Found> {
+    return this.#withRow(key, settings, (_, row) => Promise.resolve(foundIn(row)))
+  }
+
+  /** Deletes the step's result. Its row stays, so that a late attempt cannot commit. */
+  async erase(key: string, signal: AbortSignal | undefined): Promise<void> {
+    await this.#withRow(key, { signal }, (connection) =>
+      this.#table.query(connection, 'update TABLE set result = null where id = ?', digestOf(key)),
+    )
+  }
+
+  /** `done`: what the workflow knows of the step. Its row may be gone by now. */
+  undo(
+    key: string,
+    done: Found,
+    work: (connection: Connection, result: unknown) => unknown,
+    settings: SqlTransactionSettings = {},
+  ): Promise<void> {
+    return this.#withRow(`undo ${key}`, settings, async (connection, row) => {
+      if (row !== undefined) return
+      const found = done ?? foundIn(await this.#lock(connection, key))
+      if (found !== undefined) await work(connection, found.result)
+    })
+  }
+
+  async #withRow<T>(
+    key: string,
+    settings: SqlTransactionSettings,
+    work: (connection: Connection, row: Row | undefined) => Promise<T>,
+  ): Promise<T> {
+    this.#created ??= this.#table
+      .create('id varchar(64) primary key, result TEXT')
+      .catch((error: unknown) => {
+        this.#created = undefined
+        throw error
+      })
+    await this.#created
+    return await this.#table.withRow((connection) => this.#lock(connection, key), work, settings)
+  }
+
+  /** `undefined`: the row is new. Waits for a transaction that is adding it. */
+  async #lock(connection: Connection, key: string): Promise<Row | undefined> {
+    const [table, id] = [this.#table, digestOf(key)]
+    if (await table.addNew(connection, { id, due_ms: table.inMs(rowKeptMs) })) return undefined
+    const [row] = (await table.query<Row>(connection, 'select result from TABLE where id = ?', id)).rows
+    if (row === undefined)
+      throw new Error(
+        `could not read this step's row in ${table.name}; check that no row-level security policy hides it`,
+      )
+    return row
+  }
+}
+
+/** SQLite has no SQLSTATE. The user's own `retryAfter` wins. */
+function violatesConstraint(error: unknown): boolean {
+  const { state = '', message } = sqlFailureOf(error)
+  const isViolation = state.startsWith('23') || /^[A-Z ]+ constraint failed/.test(message)
+  return isViolation && !('delayMs' in wishOf(error))
+}
+
+function foundIn(row: Row | undefined): Found {
+  return row === undefined || row.result === null ? undefined : { result: valueIn(row.result) }
+}

@@ -1,0 +1,335 @@
+import { EntryGate } from '../../../core/admission/entry-gate.ts'
+import { backoffMs } from '../../../core/base/backoff.ts'
+import { reportFailure } from '../../../core/contracts/background-failure.ts'
+import { AlthingError, invalidArgument } from '../../../core/contracts/errors.ts'
+import {
+  joinTransaction,
+  withoutPlugins,
+  sqlFailureOf,
+  type SqlResult,
+} from '../../../core/contracts/sql-transaction.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { withinTime } from '../../../core/block/within-time.ts'
+import type { SqlDatabase, SqlValue } from './sql-database.ts'
+import { placeTable } from './table-schema.ts'
+import type { SqlTransactionSettings } from './transaction-options.ts'
+import { runWord } from '../model/run-word.ts'
+
+export interface TableOptions {
+  /** The table name, of letters, digits and `_`. The table is created if it is missing. */
+  readonly table?: string
+}
+
+/** For rows that are never due. */
+export const neverMs = Number.MAX_SAFE_INTEGER
+
+/** Drivers wait forever by default, for a free connection and for an answer. */
+const backgroundTimeoutMs = { usual: 10_000, slow: 30_000 }
+/** Transactions that may wait in a pool. More would reach its timeout, and starve its other users. */
+const maxConnecting = 16
+const gates = new WeakMap<object, EntryGate>()
+const slowForMs = 600_000
+const pruneMs = 60_000
+const prunedMax = 500
+const conflictsMax = 50
+/** The SQLSTATEs of serialization failures and deadlocks. */
+const conflictStates: readonly unknown[] = ['40001', '40P01']
+const currentSettings = "current_setting('role') as role, current_setting('search_path') as path"
+
+interface Settings {
+  readonly role: string
+  readonly path: string
+}
+
+/** Shared by the variants of one table. */
+interface Place {
+  /** The full name, if the table is in our own schema. */
+  home?: string
+  columns?: string
+  repair?: Promise<unknown>
+}
+
+const types = {
+  postgres: { SERIAL: 'bigserial primary key', TEXT: 'text' },
+  mysql: { SERIAL: 'bigint auto_increment primary key', TEXT: 'longtext' },
+  sqlite: { SERIAL: 'integer primary key autoincrement', TEXT: 'text' },
+} as const
+
+/** A table of ours in the user's database. Each has the columns `id` and `due_ms`, with an index on the time. In statements its name is `TABLE`. */
+export class SqlTable<Connection> {
+  readonly #name: string
+  readonly #unqualifiedName: string
+  readonly database: SqlDatabase<Connection>
+  readonly world: World
+  /** The settings under which each open transaction added its row. */
+  readonly #settings = new WeakMap<object, Settings>()
+  #place: Place = {}
+  #prunedMs = -Infinity
+  #hasTimeout = false
+  /** Until then, the database counts as slow rather than silent. */
+  #slowUntilMs = -Infinity
+
+  constructor(world: World, database: SqlDatabase<Connection>, name: string, schema?: string) {
+    if (typeof database?.borrow !== 'function')
+      throw invalidArgument(
+        'database',
+        typeof database,
+        'postgres(pool), mysql(pool) or sqlite(db) from althing/transactions; wrap an ORM as postgres(db)',
+      )
+    if (!/^[a-z_]\w{0,62}$/i.test(name))
+      throw invalidArgument('table', name, "up to 63 letters, digits and '_'")
+    this.world = world
+    this.database = database
+    this.#unqualifiedName = name
+    this.#name = schema === undefined ? name : `${schema}.${name}`
+  }
+
+  get name(): string {
+    return this.#place.home ?? this.#name
+  }
+
+  /** The same table for a background loop: {@link alone} gives up after 10 seconds, or 30 on a slow database. */
+  withTimeout(): SqlTable<Connection> {
+    const table = this.#variant()
+    table.#hasTimeout = true
+    return table
+  }
+
+  /** The same table under its full name, for users' transactions, which may have any `search_path`. */
+  async qualified(): Promise<SqlTable<Connection>> {
+    if (this.database.source === undefined) return this
+    const { rows } = await this.alone<{ schema: string }>(
+      "select relnamespace::regnamespace::text as schema from pg_class where oid = to_regclass('TABLE')",
+    )
+    return this.#variant(this.#place.home === undefined ? rows[0]?.schema : undefined)
+  }
+
+  #variant(schema?: string): SqlTable<Connection> {
+    const table = new SqlTable(this.world, this.database, this.#unqualifiedName, schema)
+    table.#place = this.#place
+    return table
+  }
+
+  /** Another schema's table of this name, if the transaction's `search_path` finds one first. Call it on a qualified table. */
+  async shadowIn(connection: Connection): Promise<SqlTable<Connection> | undefined> {
+    const name = this.#unqualifiedName
+    if (name === this.name) return undefined
+    const sql = `select relnamespace::regnamespace::text as schema from pg_class where oid = to_regclass('${name}')`
+    const [found] = (await this.database.query(withoutPlugins(connection), sql, [])).rows as readonly {
+      schema: string
+    }[]
+    const table = found && new SqlTable(this.world, this.database, name, found.schema)
+    return table?.name === this.name ? undefined : table
+  }
+
+  /** Checks a transaction that the user opened. A pool runs statements too, but outside the transaction. */
+  joined(transaction: unknown, field: string): Connection {
+    const given = Object(transaction) as { query?: unknown }
+    if (this.database.source !== undefined && typeof given.query !== 'function')
+      joinTransaction(transaction, field)
+    if (given !== transaction || 'idleCount' in given || 'getConnection' in given)
+      throw invalidArgument(field, typeof transaction, 'the connection of your transaction, not the pool')
+    return transaction as Connection
+  }
+
+  /** Needs no right to create tables where it exists. */
+  async create(columns: string): Promise<this> {
+    const { dialect } = this.database
+    const typed = columns.replace(/SERIAL|TEXT/g, (type) => types[dialect][type as 'SERIAL' | 'TEXT'])
+    const suffix = dialect === 'mysql' ? ' engine InnoDB character set utf8mb4 collate utf8mb4_bin' : ''
+    const definition = `(${typed}, due_ms bigint not null, unique (due_ms, id))${suffix}`
+    const { database } = this
+    this.#place.columns = columns
+    if (database.source) this.#place.home = await placeTable(this, this.#unqualifiedName, definition)
+    const run = (sql: string) => database.transaction((connection) => database.query(connection, sql, []))
+    const exists = (): Promise<boolean> =>
+      run(`select id, due_ms from ${this.name} where 1 = 0`).then(
+        () => true,
+        () => false,
+      )
+    if (await exists()) return this
+    await run(`create table if not exists ${this.name} ${definition}`).catch(async (error: unknown) => {
+      // In PostgreSQL, one of two that create it at the same moment fails.
+      if (!(await exists())) throw error
+    })
+    return this
+  }
+
+  async query<Row = never>(
+    connection: Connection,
+    sql: string,
+    ...values: SqlValue[]
+  ): Promise<SqlResult<Row>> {
+    const text = sql.replaceAll('TABLE', () => this.name)
+    try {
+      return await this.database.query(withoutPlugins(connection), text, values)
+    } catch (error) {
+      // Not awaited: the caller may hold the pool's last connection.
+      if (isMissing(error)) this.#repair()
+      throw error
+    }
+  }
+
+  /** Finds a table that has moved, or creates one that a migration has dropped. */
+  #repair(): void {
+    const place = this.#place
+    const { columns } = place
+    if (columns === undefined || place.repair !== undefined) return
+    const subject = { table: this.name }
+    const text =
+      'a SQL table of Althing was dropped or moved; if its rows are lost, work may repeat or be missing'
+    place.repair = withinTime(this.world, backgroundTimeoutMs.slow, undefined, () => this.create(columns))
+      .then(() => this.world.logger.log('warn', text, subject))
+      .catch((error: unknown) => reportFailure(this.world, 'could not create a SQL table', error, subject))
+      .finally(() => (place.repair = undefined))
+  }
+
+  /**
+   * Changes the row of {@link addNew} after the user's work, which may have switched its role or
+   * `search_path`. Those are restored afterwards, because deferred triggers still run under them.
+   */
+  async afterWork(connection: Connection, sql: string, ...values: SqlValue[]): Promise<void> {
+    const ours = this.#settings.get(connection as object)
+    const theirs = ours && (await this.#settingsOf(connection))
+    const isSwitched = ours && theirs && (ours.role !== theirs.role || ours.path !== theirs.path)
+    const use = "select set_config('role', ?, true) as role, set_config('search_path', ?, true) as path"
+    if (isSwitched) await this.query(connection, use, ours.role, ours.path)
+    await this.query(connection, sql, ...values)
+    if (isSwitched) await this.query(connection, use, theirs.role, theirs.path)
+  }
+
+  async #settingsOf(connection: Connection): Promise<Settings | undefined> {
+    return (await this.query<Settings>(connection, `select ${currentSettings}`)).rows[0]
+  }
+
+  /** In a transaction of its own. */
+  alone<Row = never>(sql: string, ...values: SqlValue[]): Promise<SqlResult<Row>> {
+    const run = (signal?: AbortSignal): Promise<SqlResult<Row>> =>
+      this.database.transaction((connection) => this.query<Row>(connection, sql, ...values), { signal })
+    const attempt = () => this.#inTime(run)
+    return attempt().catch((error: unknown) =>
+      isMissing(error) ? Promise.resolve(this.#place.repair).then(attempt) : Promise.reject(error),
+    )
+  }
+
+  #inTime<T>(run: (signal?: AbortSignal) => Promise<T>): Promise<T> {
+    if (!this.#hasTimeout) return run()
+    const { usual, slow } = backgroundTimeoutMs
+    const { clock } = this.world
+    const startMs = clock.monotonicMs()
+    return withinTime(this.world, startMs < this.#slowUntilMs ? slow : usual, undefined, run).finally(() => {
+      if (clock.monotonicMs() - startMs > usual / 2) this.#slowUntilMs = startMs + slowForMs
+    })
+  }
+
+  /** False: there is a row with this id. Waits for a transaction that is adding one. */
+  async addNew(connection: Connection, row: Readonly<Record<string, SqlValue>>): Promise<boolean> {
+    const values = Object.values(row)
+    const into = `into TABLE (${Object.keys(row).join(', ')}) values (${marks(values)})`
+    const sql =
+      this.database.dialect === 'mysql' ? `insert ignore ${into}` : `insert ${into} on conflict do nothing`
+    if (this.database.source === undefined) return (await this.query(connection, sql, ...values)).changed > 0
+    const [added] = (await this.query<Settings>(connection, `${sql} returning ${currentSettings}`, ...values))
+      .rows
+    const settings = added ?? (await this.#settingsOf(connection))
+    if (settings !== undefined) this.#settings.set(connection as object, settings)
+    return added !== undefined
+  }
+
+  /**
+   * Runs `lock`, which takes a row of ours, and then `work` in one transaction. A deadlock or serialization
+   * failure restarts it. Once `work` has begun, that happens only for callers that chose an isolation level.
+   */
+  async withRow<Row, Result>(
+    lock: (connection: Connection) => Promise<Row>,
+    work: (connection: Connection, row: Row) => Promise<Result>,
+    settings: SqlTransactionSettings = {},
+  ): Promise<Result> {
+    await this.prune()
+    const pool = this.database.source ?? this.database
+    const gate = gates.get(pool) ?? new EntryGate(maxConnecting)
+    gates.set(pool, gate)
+    for (let conflicts = 1; ; conflicts++) {
+      let hasBegun = false
+      try {
+        return await gate.pass(this.world.clock, settings.signal, (served) =>
+          this.database.transaction(async (connection) => {
+            served()
+            const row = await lock(connection)
+            hasBegun = true
+            return await work(connection, row)
+          }, settings),
+        )
+      } catch (error) {
+        if (conflicts === 1 && !hasBegun && isMissing(error)) {
+          await this.#place.repair
+          continue
+        }
+        const mayRestart = conflicts < conflictsMax && (!hasBegun || settings.isolation !== undefined)
+        if (!mayRestart || !conflictStates.includes(sqlFailureOf(error).state))
+          throw withIsolationHint(this.world, error)
+        await pause(
+          this.world,
+          backoffMs(this.world.random, { minMs: 2, maxMs: 200 }, conflicts),
+          settings.signal,
+          true,
+        )
+      }
+    }
+  }
+
+  /** The list is padded to a power of two: MySQL keeps each different statement prepared, and all its clients share a limit on those. */
+  async remove(column: 'id' | 'seq', values: readonly SqlValue[], dueByMs = neverMs): Promise<void> {
+    if (values.length === 0) return
+    const length = 2 ** Math.ceil(Math.log2(values.length))
+    const padded = Array.from({ length }, (_, i) => values[i % values.length] as SqlValue)
+    // `+ 0` keeps the planner off the index on the time, where it would wait for the rows of open transactions.
+    await this.alone(
+      `delete from TABLE where due_ms + 0 <= ? and ${column} in (${marks(padded)})`,
+      dueByMs,
+      ...padded,
+    )
+  }
+
+  /** Removes rows that are due: once a minute, or a few hundred at each call while there are more. */
+  async prune(): Promise<void> {
+    const { clock } = this.world
+    if (clock.monotonicMs() - this.#prunedMs < pruneMs) return
+    this.#prunedMs = clock.monotonicMs()
+    const { rows } = await this.alone<{ id: string }>(
+      `select id from TABLE where due_ms < ? limit ${prunedMax}`,
+      this.inMs(0),
+    )
+    await this.remove(
+      'id',
+      rows.map(({ id }) => id),
+      this.inMs(0),
+    )
+    if (rows.length === prunedMax) this.#prunedMs = -Infinity
+  }
+
+  /** A value for `due_ms`. */
+  inMs(delayMs: number): number {
+    return Math.min(neverMs, Math.round(this.world.clock.wallMs() + delayMs))
+  }
+}
+
+function isMissing(error: unknown): boolean {
+  const { state, message } = sqlFailureOf(error)
+  return state === '42P01' || state === '42S02' || message.startsWith('no such table')
+}
+
+function marks(values: readonly unknown[]): string {
+  return values.map(() => '?').join(', ')
+}
+
+function withIsolationHint(world: World, error: unknown): unknown {
+  const { state, message } = sqlFailureOf(error)
+  if (state !== '25001' || !/isolation|characteristics/i.test(message)) return error
+  return new AlthingError(
+    'invalid-argument',
+    `cannot change the isolation level of a transaction that has begun; pass an option such as { isolation: 'serializable' } to ${runWord(world)}.transaction or inbox.once`,
+    { outcome: 'none', cause: error, details: { field: 'isolation' } },
+  )
+}

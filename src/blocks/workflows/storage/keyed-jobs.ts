@@ -1,0 +1,18 @@
+import type { SqlJobs } from '../../../core/contracts/sql-jobs.ts'
+import type { Compare, Operation, WriteOptions } from '../../../core/contracts/store.ts'
+import type { RunJobs, Wake } from './run-jobs.ts'
+
+export interface Write {
+  readonly compare: readonly Compare[]
+  readonly then: readonly Operation[]
+}
+
+/** A queue whose jobs commit together with keys of the store. */
+export interface KeyedJobs extends RunJobs {
+  /** Commits the write atomically with a wake-up job. Returns false if a condition fails. */
+  write(write: Write, wake: Wake, options?: WriteOptions): Promise<boolean>
+  /** Reads through the user's transaction, under the engine's name for the queue. */
+  sqlOf?(queue: string): { readonly sql: SqlJobs; readonly queue: string }
+  /** A hook around each write of a saga's history. The test kit uses it to simulate crashes. */
+  committing?<Outcome>(write: Write, commit: () => Promise<Outcome>): Promise<Outcome>
+}
