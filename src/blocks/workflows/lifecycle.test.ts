@@ -144,5 +144,5 @@ test('no other module assigns to a record, except to store or load it', () => {
   const writers = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(
     (file) => /^[\w/-]+\.ts$/.test(file) && assignment.test(readFileSync(new URL(file, folder), 'utf8')),
   )
-  expect(writers.filter((file) => !/^(storage|adapters)\//.test(file))).toEqual(['engine/lifecycle.ts'])
+  expect(writers.filter((file) => !/^(storage|adapters)\//.test(file))).toEqual(['model/lifecycle.ts'])
 })
