@@ -273,7 +273,7 @@ export class PolicyCall {
   }
 
   #verdict(failure: unknown): Verdict | undefined {
-    return keeps(this.#policy.world, 'failure-rule') ? undefined : judgeFailure(failure)
+    return keeps(this.#policy.world, 'failure-rule') ? undefined : judgeFailure(failure, this.#policy.world)
   }
 
   /** It is worth a retry, but comes from a healthy server. */
@@ -403,13 +403,13 @@ export function usualOptions(world: PolicyWorld): Pick<PolicyState, 'isFailure' 
       isBadAnswer: (answer) => isResponse(answer) && answer.status >= 500,
     }
   return {
-    isFailure: (error) => !isRejected(error) && mayPass(error, isFailure(error)),
-    isBadAnswer: (answer) => isClientResponse(answer) && mayPass(answer, false),
+    isFailure: (error) => !isRejected(error) && mayPass(world, error, isFailure(error)),
+    isBadAnswer: (answer) => isClientResponse(answer) && mayPass(world, answer, false),
   }
 }
 
-function mayPass(failure: unknown, withoutStatus: boolean): boolean {
-  const { action, status } = judgeFailure(failure)
+function mayPass(world: PolicyWorld, failure: unknown, withoutStatus: boolean): boolean {
+  const { action, status } = judgeFailure(failure, world)
   return action === 'retry' && (status !== undefined || withoutStatus)
 }
 

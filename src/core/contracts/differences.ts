@@ -784,6 +784,12 @@ export const differences = {
     before: 'A new store in PostgreSQL keeps its workflows in keys, which older releases read too.',
     after: 'A new store in PostgreSQL keeps its workflows in tables, and refuses older releases.',
   },
+  'sdk-failures': {
+    since: '0.7',
+    blocks: ['queues', 'workflows', 'actors', 'compute', 'cron', 'transactions', 'resilience'],
+    before: "An error without an HTTP status is retried, such as the AI SDK's invalid prompt.",
+    after: "A request that the AI SDK refuses fails at once, and a status in an error's body counts too.",
+  },
 } as const satisfies Record<string, DifferenceRow>
 
 export type Difference = keyof typeof differences

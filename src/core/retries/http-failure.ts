@@ -27,7 +27,7 @@ interface Carrier extends Partial<HttpFailure> {
 /** The server is down or busy, whatever the request. */
 export const busyStatuses: readonly unknown[] = [429, 502, 503, 504]
 /** Another server's mistake must not stop work for longer. */
-const maxRetryAfterMs = 86_400_000
+export const maxRetryAfterMs = 86_400_000
 
 /** The status in the usual fields of an error or a response. */
 export function statusIn(value: unknown): number | undefined {

@@ -3,6 +3,7 @@ import { isResponse } from '../base/any-realm.ts'
 import { keeps } from '../contracts/compatibility.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import type { Setting } from '../contracts/call-options.ts'
+import { type ReportedFailure, reportedFailureOf } from './error-body.ts'
 import {
   busyStatuses,
   discardBody,
@@ -14,21 +15,28 @@ import {
 import { reject, retryAfter, type RetryWish, wishOf } from './retry-errors.ts'
 import { causeOf, classNameOf } from './stored-error.ts'
 
-export interface Verdict extends Partial<HttpFailure> {
+export interface Verdict extends ReportedFailure {
   /** `repair`: attempts will fail until an operator fixes something, such as an API key. */
   readonly action: 'fail' | 'retry' | 'repair'
   /** The receiver is down or busy, so the failure says nothing about the request. */
   readonly isOutage: boolean
+  /** The receiver asks for fewer calls. */
+  readonly isThrottled?: true
 }
+
+type Link = Readonly<Record<string, unknown>>
 
 const maxCauses = 4
 const statuses = { repair: [401, 403, 407], retry: [408, 409, 425, 429] }
 /** Names and codes of errors that come with no status, or with a misleading one. AWS throttles with 400. */
 const names = {
   repair:
-    /insufficient_quota|ExpiredToken|UnrecognizedClient|AccessDenied|CredentialsProviderError|LoadAPIKeyError|CERT_HAS_EXPIRED/,
-  busy: /Throttl|(Request|Bandwidth)LimitExceeded|ThroughputExceeded|RateLimit|Timeout|Connection(Closed)?Error|MaxRetriesPerRequest/,
+    /insufficient_quota|ExpiredToken|UnrecognizedClient|AccessDenied|CredentialsProviderError|Load(APIKey|Setting)Error|CERT_HAS_EXPIRED/,
+  throttled: /Throttl|TooManyRequests|SlowDown|(Request|Bandwidth)LimitExceeded|ThroughputExceeded/,
+  busy: /Throttl|TooManyRequests|SlowDown|(Request|Bandwidth)LimitExceeded|ThroughputExceeded|RateLimit|Timeout|Connection(Closed)?Error|MaxRetriesPerRequest/,
   retry: /LimitExceededException|TransactionInProgress|TransactionConflict|PriorRequestNotComplete/,
+  invalid:
+    /^AI_(Invalid(Argument|Prompt|DataContent|MessageRole)|Unsupported\w+|NoSuch(Model|Provider\w*)|MessageConversion|MissingToolResults|TooManyEmbeddingValuesForCall)Error /,
 }
 const networkCodes =
   /\b(E(CONN(REFUSED|RESET|ABORTED)|TIMEDOUT|PIPE|(HOST|NET)(UNREACH|DOWN)|NOTFOUND|AI_AGAIN)|UND_ERR_(SOCKET|\w+_TIMEOUT))\b/
@@ -37,40 +45,58 @@ const lostConnection =
   /(connection|channel|socket|client) (is |was )?(closed|closing|ended|lost|refused|terminated|offline)|closed connection|no responders|stream isn't writeable/i
 
 /** Judges what user code threw, or the response that it returned. An unknown error is retried. Never throws, even if a getter does. */
-export function judgeFailure(failure: unknown): Verdict {
-  return judgeFrom(failure, 0)
+export function judgeFailure(failure: unknown, setting?: Setting): Verdict {
+  return judgeFrom(failure, 0, setting === undefined || !keeps(setting, 'sdk-failures'))
 }
 
-function judgeFrom(failure: unknown, firstDepth: number): Verdict {
+function judgeFrom(failure: unknown, firstDepth: number, readsSdks: boolean): Verdict {
   try {
     const isOutage = showsOutage(failure, 0)
-    for (
-      let link = failure, depth = firstDepth;
-      isLink(link) && depth <= maxCauses;
-      link = causeOf(link), depth++
-    ) {
-      const http = httpFailureOf(link)
+    const links: Link[] = []
+    for (let link = failure; isLink(link) && firstDepth + links.length <= maxCauses; link = causeOf(link)) {
+      links.push(link)
+      if (isAlthingError(link)) break
+    }
+    const reports = links.map((link) => reportedFailureOf(link, readsSdks))
+    // A gateway's error has a status of its own, and the provider's headers and body in its cause.
+    const retryAfterMs = reports.find((report) => report.retryAfterMs !== undefined)?.retryAfterMs
+    const lacks = reports.find((report) => report.lacks !== undefined)?.lacks
+    const found = { ...(retryAfterMs && { retryAfterMs }), ...(lacks && { lacks }), isOutage }
+    for (const [index, link] of links.entries()) {
+      const report = { ...reports[index], ...found }
+      const { status } = report
       const label = `${String(classNameOf(link))} ${String(link['code'])}`
-      if (names.repair.test(label)) return { ...http, action: 'repair', isOutage }
-      if (http !== undefined) return { ...http, action: actionFor(http, label), isOutage }
+      if (names.repair.test(label) || reports[index]?.lacks) return { ...report, action: 'repair' }
+      if (status !== undefined) {
+        const action = lacks === undefined ? actionFor({ ...report, status }, label) : 'repair'
+        const isThrottled = action === 'retry' && (status === 429 || names.throttled.test(label))
+        return { ...report, action, ...(isThrottled && { isThrottled }) }
+      }
+      if (readsSdks && isRefusedBySdk(link, label) && !isOutage) return { action: 'fail', isOutage }
       // Its cause ended other work, such as a job that this code has awaited.
       if (isAlthingError(link)) {
         // If that work was refused for good, another attempt gets the same answer.
-        const isRefused = link.code === 'failed' && judgeFrom(link.cause, depth + 1).action === 'fail'
+        const depth = firstDepth + index + 1
+        const isRefused = link.code === 'failed' && judgeFrom(link.cause, depth, readsSdks).action === 'fail'
         return { action: isRefused ? 'fail' : 'retry', isOutage }
       }
     }
-    return { action: 'retry', isOutage }
+    return { ...found, action: 'retry' }
   } catch {
     return { action: 'retry', isOutage: false }
   }
+}
+
+/** The AI SDK reports these without a status. An answer that breaks off or does not parse is not among them. */
+function isRefusedBySdk(error: Link, label: string): boolean {
+  return names.invalid.test(label) || (label.startsWith('AI_StreamProviderError') && !error['isRetryable'])
 }
 
 /** What an error asks of the retry policy. The user's own `reject` or `retryAfter` wins. */
 export function wishFor(setting: Setting, error: unknown): RetryWish {
   const own = wishOf(error)
   if (Object.keys(own).length > 0 || keeps(setting, 'failure-rule')) return own
-  const { action, retryAfterMs } = judgeFailure(error)
+  const { action, retryAfterMs } = judgeFailure(error, setting)
   if (action === 'fail') return { reason: 'rejected' }
   return {
     ...(retryAfterMs && { minDelayMs: retryAfterMs }),
@@ -124,7 +150,7 @@ export function wasOutage(error: unknown): boolean {
   }
 }
 
-type BusyTest = (error: Readonly<Record<string, unknown>>) => boolean
+type BusyTest = (error: Link) => boolean
 
 const hasBusyName: BusyTest = (error) => names.busy.test(String(classNameOf(error)))
 
@@ -142,6 +168,6 @@ function showsOutage(error: unknown, depth: number, isBusy = hasBusyName): boole
   )
 }
 
-function isLink(value: unknown): value is Readonly<Record<string, unknown>> {
+function isLink(value: unknown): value is Link {
   return typeof value === 'object' && value !== null
 }

@@ -2,7 +2,7 @@ import { isError } from '../base/any-realm.ts'
 import { keeps } from '../contracts/compatibility.ts'
 import { type ErrorJson, errorFromJson } from '../contracts/errors.ts'
 import type { Setting } from '../contracts/call-options.ts'
-import { httpFailureOf } from './http-failure.ts'
+import { reportedFailureOf } from './error-body.ts'
 
 /** An error as JSON: its name, message and cause, and own fields such as `code` or `status`. */
 export type StoredError = Readonly<Record<string, unknown>>
@@ -33,7 +33,7 @@ export function causeField(setting: Setting, thrown: unknown): { readonly cause?
 export function storedError(setting: Setting, thrown: unknown, depth = 0): StoredError {
   if (typeof thrown !== 'object' || thrown === null) return { message: String(thrown).slice(0, charsMax) }
   const stored: Record<string, unknown> = {}
-  const found = keeps(setting, 'stored-errors') ? {} : foundIn(thrown)
+  const found = keeps(setting, 'stored-errors') ? {} : foundIn(setting, thrown)
   const own = Object.keys(thrown).slice(0, fieldsMax)
   const names = new Set(['name', 'message', 'code', 'cause', ...Object.keys(found), ...own])
   let room = fieldCharsMax
@@ -56,9 +56,10 @@ export function storedError(setting: Setting, thrown: unknown, depth = 0): Store
   return stored
 }
 
-function foundIn(thrown: object): StoredError {
+function foundIn(setting: Setting, thrown: object): StoredError {
   try {
-    return { name: classNameOf(thrown), cause: causeOf(thrown), ...httpFailureOf(thrown) }
+    const reported = reportedFailureOf(thrown, !keeps(setting, 'sdk-failures'))
+    return { name: classNameOf(thrown), cause: causeOf(thrown), ...reported }
   } catch {
     return {}
   }

@@ -1,0 +1,105 @@
+// What a provider says in the body of an error. SDKs keep it in a field, or pass it on as it is in mid-stream.
+import { isError } from '../base/any-realm.ts'
+import { type HttpFailure, httpFailureOf, isClientResponse, maxRetryAfterMs } from './http-failure.ts'
+
+type Fields = Readonly<Record<string, unknown>>
+
+/** A stored error has these fields too, so its copy gets the same verdict. */
+export interface ReportedFailure extends Partial<HttpFailure> {
+  /** The account needs an operator, whatever the status says. */
+  readonly lacks?: 'credit' | 'credentials'
+}
+
+/** Messages count only by their start, since a provider may quote the user's text later on. */
+const signs = {
+  credit: {
+    codes: /^(insufficient_quota|billing_(error|not_active|hard_limit_reached)|BILLING_DISABLED)$/,
+    message:
+      /^(Your credit balance is too low|You have reached your specified (workspace )?API usage limits|Insufficient (Balance|credits))/,
+  },
+  credentials: {
+    codes: /^(invalid_api_key|authentication_error|API_KEY_(INVALID|EXPIRED))$/,
+    message: /^(API key (expired|not valid)|Incorrect API key provided)/,
+  },
+}
+/** DynamoDB cancels a transaction with a 400, and gives a reason for each item. These pass by themselves. */
+const passingReasons = /^(None|TransactionConflict|ThrottlingError|ProvisionedThroughputExceeded)$/
+const maxBodyChars = 16_384
+const maxParts = 16
+
+/** The status, delay and cause that an error reports in its fields or its body. It does not look at causes. */
+export function reportedFailureOf(error: object, readsStatus = true): ReportedFailure {
+  const http = httpFailureOf(error)
+  // The body of a successful response is data.
+  if (http === undefined && isClientResponse(error)) return {}
+  const parts = partsOf(error as Fields)
+  // The numeric `code` of an `Error` need not be HTTP's: RabbitMQ has its own 404.
+  const bodies = isError(error) ? parts.slice(1) : parts
+  const status = http?.status ?? (readsStatus ? bodies.map(statusOf).find(Boolean) : undefined)
+  const delayMs = http?.retryAfterMs ?? parts.map(delayMsOf).find((ms) => ms > 0)
+  const lacks = lackIn(parts, status)
+  return {
+    ...http,
+    ...(status !== undefined && { status }),
+    ...(isContended(error) && { isRetryable: true }),
+    ...(delayMs !== undefined && { retryAfterMs: Math.min(delayMs, maxRetryAfterMs) }),
+    ...(lacks !== undefined && { lacks }),
+  }
+}
+
+/** The error itself, and then the objects that its body nests. */
+function partsOf(error: Fields): Fields[] {
+  const parts = [error]
+  const add = (inner: unknown): void => {
+    const isBody = typeof inner === 'object' && inner !== null && !isError(inner)
+    if (isBody && parts.length < maxParts) parts.push(inner as Fields)
+  }
+  const bodies = [error['data'], parsed(error['responseBody']), (error['response'] as Fields)?.['data']]
+  bodies.flat().forEach(add)
+  for (const { error: inner, response, details } of parts) {
+    add(inner)
+    add((response as Fields | undefined)?.['error'])
+    // Google lists its reasons and its delay there.
+    if (Array.isArray(details)) details.forEach(add)
+  }
+  return parts
+}
+
+function parsed(body: unknown): unknown {
+  try {
+    return typeof body === 'string' && body.length <= maxBodyChars ? JSON.parse(body) : undefined
+  } catch {
+    return undefined
+  }
+}
+
+function statusOf({ statusCode, status_code, status, code }: Fields): number | undefined {
+  const isStatus = (value: unknown) =>
+    (typeof value === 'number' || typeof value === 'string') && /^[45]\d\d$/.test(String(value))
+  return Number([statusCode, status_code, status, code].find(isStatus)) || undefined
+}
+
+function delayMsOf({ retryAfterMs, retryDelay, retry_after, retryAfterSeconds }: Fields): number {
+  const seconds = typeof retryDelay === 'string' ? /^([\d.]+)s$/.exec(retryDelay)?.[1] : undefined
+  return Number(retryAfterMs) || Number(seconds ?? retry_after ?? retryAfterSeconds) * 1_000
+}
+
+function lackIn(parts: readonly Fields[], status: number | undefined): ReportedFailure['lacks'] {
+  const { name, lacks } = parts[0] as Fields
+  if (lacks === 'credit' || lacks === 'credentials') return lacks
+  // To a payment service, a 402 means a declined card.
+  if (status === 402 && /^(AI_|Gateway\w+Error)/.test(String(name))) return 'credit'
+  const matches = (pattern: RegExp, value: unknown) => typeof value === 'string' && pattern.test(value)
+  return (['credit', 'credentials'] as const).find((lack) =>
+    parts.some(
+      ({ code, type, reason, message }) =>
+        [code, type, reason].some((each) => matches(signs[lack].codes, each)) ||
+        (status !== undefined && status !== 402 && matches(signs[lack].message, message)),
+    ),
+  )
+}
+
+function isContended({ CancellationReasons: reasons }: { readonly CancellationReasons?: unknown }): boolean {
+  const codes = Array.isArray(reasons) ? reasons.map((reason?: Fields) => String(reason?.['Code'])) : []
+  return codes.some((code) => code !== 'None') && codes.every((code) => passingReasons.test(code))
+}
