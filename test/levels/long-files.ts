@@ -18,7 +18,7 @@ export const longFiles: readonly string[] = [
   'test/processes/{agora,all-blocks,frameworks,gateway-restart,growth,long-line,membership}.test.ts',
   'test/processes/{drill,etcd-failover,migrate-zookeeper,zookeeper-clients}.test.ts',
   'test/processes/standby/*.test.ts',
-  'test/processes/outages/outage-matrix.test.ts',
+  'test/processes/outages/*.test.ts',
   'test/processes/deploy/lifecycle.test.ts',
   'test/simulation/resilience.test.ts',
   // Programs in Python and Go on our endpoints.

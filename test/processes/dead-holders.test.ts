@@ -1,12 +1,11 @@
 // Real processes die, stop and lose their connections. Where work must move, its lease is far longer than any wait
 // here, so it has moved on evidence.
-import { spawnSync } from 'node:child_process'
 import { afterAll, describe, expect, test } from 'vitest'
-import { bouncerUnavailable, PgBouncer } from '../engines/servers/pg-bouncer.ts'
 import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
 import { RedisServer, redisUnavailable, syncsAlways } from '../engines/servers/redis-server.ts'
 import { TcpProxy } from '../engines/servers/tcp-proxy.ts'
 import { Child, fixture, isAlive, killAllChildren } from './support/child.ts'
+import { inContainer, lacksContainers, signFolders } from './support/container.ts'
 import { eventually, pause } from './support/eventually.ts'
 import { removeScratchFolders, scratchFolder } from './support/scratch-folder.ts'
 
@@ -14,9 +13,6 @@ const all = ['cron', 'job', 'lock', 'step']
 const long = { tags: 'long' }
 /** Longer than any takeover without a lease. */
 const quietMs = 12_000
-const signFolders = ['/dev/shm', '/tmp'].map((root) => `${root}/althing-processes-${process.getuid?.()}`)
-const unshare = ['--pid', '--fork', '--kill-child', '--mount-proc', '--uts']
-const lacksContainers = spawnSync('unshare', [...unshare, 'true']).status !== 0
 
 // These tests mostly wait, so they run side by side.
 const cleanups: (() => unknown)[] = []
@@ -31,12 +27,8 @@ function worker(url: string): Child {
   return Child.script(fixture('busy-holder'), [url, JSON.stringify({ maxOutage: '10m' })])
 }
 
-/** Every container has the host name `web`, and its process has the id 1. It gets empty folders in place of `fresh`. */
 function container(url: string, fresh = signFolders, options: object = {}): Child {
-  const mounts = fresh.map((each) => `mkdir -p -m 700 ${each} && mount -t tmpfs -o mode=700 none ${each}`)
-  const script = [...mounts, 'hostname web', 'exec "$@"'].join(' && ')
-  const command = [process.execPath, fixture('busy-holder'), url, JSON.stringify(options)]
-  return Child.program('unshare', [...unshare, 'sh', '-c', script, 'sh', ...command])
+  return inContainer(fixture('busy-holder'), [url, JSON.stringify(options)], fresh)
 }
 
 function workOf(child: Child): string[] {
@@ -107,21 +99,6 @@ describe.concurrent.each([
     expect(others.map(workOf)).toEqual([[], []])
   })
 
-  inContainers('a cut connection moves jobs and steps, but no lock or cron run', long, async () => {
-    const server = await serve()
-    const proxy = await TcpProxy.start(server.address)
-    const holder = await until('marked', container(server.url.replace(server.address, proxy.address)))
-    const survivor = await until('waiting', container(server.url))
-    await pause(3_000)
-    await proxy.close()
-    await Promise.all(['job', 'step'].map((event) => survivor.event({ event })))
-    await pause(3_000)
-    expect(workOf(survivor)).toEqual(['job', 'step'])
-    // The holder gives up before its lease can expire.
-    expect(holder.lines.join()).not.toContain('gave-up')
-    expect(survivor.log.filter((line) => 'waitMs' in line)).toHaveLength(1)
-  })
-
   inContainers('a restart of the server repeats nothing, even if the holder returns late', long, async () => {
     const server = await serve()
     const proxy = await TcpProxy.start(server.address)
@@ -138,19 +115,6 @@ describe.concurrent.each([
     expect([workOf(holder), workOf(survivor)]).toEqual([all, []])
   })
 })
-
-test
-  .skipIf((postgresUnavailable() ?? bouncerUnavailable()) !== undefined || lacksContainers)
-  .concurrent("the end of the holder's own pooler repeats nothing", long, async () => {
-    const server = await serving(PostgresServer.start())
-    const pooler = await serving(PgBouncer.start(server, 'pool_mode = session'))
-    await until('marked', container(pooler.url))
-    const survivor = await until('waiting', container(server.url))
-    await pause(3_000)
-    await pooler.stop()
-    await pause(quietMs)
-    expect(workOf(survivor)).toEqual([])
-  })
 
 test
   .skipIf(postgresUnavailable() !== undefined)

@@ -3,13 +3,15 @@ import { Althing, open } from '../../src/blocks/althing.ts'
 import { eventually, overriding, simulate, sleep } from '../../src/core/block/test-bed.test-support.ts'
 import { AlthingError } from '../../src/core/contracts/errors.ts'
 import type { Store } from '../../src/core/contracts/store.ts'
+import type { Compatibility } from '../../src/core/contracts/world.ts'
+import { effort } from '../levels/level.ts'
 
 /** Starts work that ends during the outage, and work that outlasts it. Returns what ran twice or was told to stop. */
 function disturbed(
   maxOutage: number | undefined,
   outageMs: number,
   afterMs: number,
-  compatibility?: '0.5',
+  compatibility?: Compatibility,
 ): Promise<string[]> {
   return simulate(async ({ store, world }, bed) => {
     const althing = new Althing(store, world, { maxOutage, compatibility })
@@ -68,6 +70,15 @@ test("compatibility: '0.5' outlasts 30 seconds, unless maxOutage is 0", async ()
   expect(await disturbed(undefined, 30_000, 21_000, '0.5')).toEqual([])
   expect(await disturbed(0, 20_000, 1_000, '0.5')).toEqual(['job', 'method', 'step'])
 })
+
+// The outage begins at each phase of the renewals.
+test.each(effort([3_950], [1_000, 1_950, 2_050, 3_000, 3_950, 4_050, 21_000]))(
+  "the shorter leases of compatibility: '0.7' outlast maxOutage too (after %i ms)",
+  async (afterMs) => {
+    expect(await disturbed(undefined, 30_000, afterMs, '0.7')).toEqual([])
+    expect(await disturbed(5_000, 5_000, afterMs, '0.7')).toEqual([])
+  },
+)
 
 test('the job of a crashed process moves within twice maxOutage and five seconds', () =>
   simulate(async (app, bed) => {

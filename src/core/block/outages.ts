@@ -1,18 +1,18 @@
 // What the `maxOutage` option of `open` changes.
+import { keeps } from '../contracts/compatibility.ts'
 import type { World } from '../contracts/world.ts'
+import { ttlToOutlastMs } from '../leases/renewal/local-deadline.ts'
 import { insist } from './insist.ts'
 
-/** Covers the pause before the renewal that follows an outage. */
-const marginMs = 5_000
-
-/** The TTL of a lease that owns running work. It is renewed after a third, and trusted for nine tenths. */
-export function outlastingTtlMs(
-  { maxOutageMs, isMaxOutageDefault }: World,
-  ttlMs: number,
-  isTtlGiven = false,
-): number {
+/** The TTL of a lease that owns running work. */
+export function outlastingTtlMs(world: World, ttlMs: number, isTtlGiven = false): number {
+  const { maxOutageMs, isMaxOutageDefault } = world
   if (maxOutageMs === undefined || (isTtlGiven && isMaxOutageDefault === true)) return ttlMs
-  return Math.max(ttlMs, Math.ceil(2 * maxOutageMs) + marginMs)
+  // Where every lease is renewed after a third of its TTL, it must be longer.
+  const neededMs = keeps(world, 'work-leases')
+    ? Math.ceil(2 * maxOutageMs) + 5_000
+    : ttlToOutlastMs(maxOutageMs)
+  return Math.max(ttlMs, neededMs)
 }
 
 /** With `maxOutage`, repeats a call to the store until `lost` fires. The call must be safe to apply twice. */

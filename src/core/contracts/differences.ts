@@ -775,8 +775,7 @@ export const differences = {
   'proof-of-death': {
     since: '0.6',
     before: "A dead process's locks and work wait until its leases expire.",
-    after:
-      "A process's leases end as soon as its machine proves it dead. On PostgreSQL and Redis, its jobs and steps also move when its connection is gone.",
+    after: "A process's leases end as soon as its machine proves it dead.",
   },
   'run-tables': {
     since: '0.6',
@@ -789,6 +788,12 @@ export const differences = {
     blocks: ['queues', 'workflows', 'actors', 'compute', 'cron', 'transactions', 'resilience'],
     before: "An error without an HTTP status is retried, such as the AI SDK's invalid prompt.",
     after: "A request that the AI SDK refuses fails at once, and a status in an error's body counts too.",
+  },
+  'work-leases': {
+    since: '0.7',
+    blocks: ['queues', 'transactions', 'actors', 'cron'],
+    before: "A lost machine's work waits up to 65 s: twice `maxOutage`, plus 5 s.",
+    after: "Leases of running work are renewed every 2 s, so a lost machine's work waits up to 40 s.",
   },
 } as const satisfies Record<string, DifferenceRow>
 

@@ -2,14 +2,6 @@ import type { SealedPart } from './seals.ts'
 import type { Store } from './store.ts'
 import type { HealthSlot } from './store-health.ts'
 
-/** The server's word on its clients' connections. A client whose connection is gone may still be at work. */
-export interface ServerConnections {
-  /** Keeps a connection open until the result is called. Reports its id, or `undefined` while there is none. */
-  hold(onChange: (id: string | undefined) => void): () => void
-  /** Maps each open one of these ids to a text that no other connection has, even after a restart. */
-  find(ids: readonly string[]): Promise<ReadonlyMap<string, string>>
-}
-
 /** What guards and migrations ask of an engine. An engine leaves out the methods that it cannot offer. */
 export interface EngineControl extends Pick<Store, 'incarnation'> {
   /** Present if the engine reports its calls to a view of the store's health. */
@@ -30,8 +22,6 @@ export interface EngineControl extends Pick<Store, 'incarnation'> {
   runFormat?(): Promise<unknown>
   /** Raises the format level of a store that nothing has used yet. */
   beginAtNewestLevel?(): Promise<void>
-  /** Present if the server can say which clients are connected. */
-  readonly connections?: ServerConnections | undefined
   /** Makes the server refuse writes with this note. Without a note, lifts the seal. Idempotent. */
   seal?(part: SealedPart, note?: string): Promise<unknown>
 }

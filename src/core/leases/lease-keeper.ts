@@ -9,7 +9,13 @@ import type { CallOptions, LeaseGrant, LeaseId, RenewalSource, Store } from '../
 import { untilAborted } from '../contracts/waiting.ts'
 import { wholeNumber } from '../contracts/whole-number.ts'
 import type { Timer, World } from '../contracts/world.ts'
-import { isHeldAt } from './renewal/local-deadline.ts'
+import {
+  heldFraction,
+  isHeldAt,
+  minRenewalMs,
+  reconnectMs,
+  renewalIntervalMs,
+} from './renewal/local-deadline.ts'
 import { LoopWatch } from './renewal/loop-watch.ts'
 import type { RenewalNotice, RenewalRequest } from './renewal/renewal-messages.ts'
 import { RenewalRunner } from './renewal/renewal-runner.ts'
@@ -35,7 +41,7 @@ export interface LeaseKeeperOptions {
 const defaults = { maxStall: '30s', leasesMax: 4096 } as const
 
 const maxGrants = 256
-const longTtlMs = 60_000
+const longTtlMs = 40_000
 const lateStartMs = 5_000
 
 /** How long a lease that was given back waits for its next use before it is revoked. */
@@ -47,8 +53,8 @@ const revokeTimeoutMs = 1_000
 type Renewer = Pick<RenewalRunner, 'request' | 'close'>
 
 /**
- * Renews a store's leases every third of their TTL. If the engine supports it, a worker thread does this, so
- * that a blocked event loop does not lose them. Share one keeper among the blocks of a process.
+ * Renews a store's leases at least every third of their TTL. If the engine supports it, a worker thread does
+ * this, so that a blocked event loop does not lose them. Share one keeper among the blocks of a process.
  */
 export class LeaseKeeper {
   /** @internal Set by `open`. Without it, the leases of a dead process just expire. */
@@ -120,15 +126,18 @@ export class LeaseKeeper {
       })
     }
     this.#granting += 1
+    let kept: KeptLease
     try {
       const { grant, sentMs } = await this.#grant(ttlMs, options)
-      return this.#add(grant, slot, sentMs)
+      kept = this.#add(grant, slot, sentMs)
     } catch (error) {
       this.#freeSlots.push(slot)
       throw error
     } finally {
       this.#granting -= 1
     }
+    const marked = this.holders?.add(kept, options)
+    return marked === undefined ? kept : await this.#onceMarked(kept, marked)
   }
 
   /**
@@ -199,9 +208,20 @@ export class LeaseKeeper {
     const kept = new KeptLeaseHandle(this.#owner, { lease, ttlMs, slot })
     this.#kept.set(lease, kept)
     if (this.#world.clock.isFake) this.#extend(kept)
-    this.#renewer?.request({ type: 'add', lease, slot, ttlMs, sentMs })
-    this.holders?.add(kept)
+    this.#startRenewing(kept)
     return kept
+  }
+
+  async #onceMarked(kept: KeptLease, marked: Promise<void>): Promise<KeptLease> {
+    try {
+      await marked
+      this.#assertOpen()
+      return kept
+    } catch (error) {
+      kept.abandon()
+      void this.#revokeQuietly(kept.id)
+      throw error
+    }
   }
 
   /** The one used last, so that the others grow old and go. */
@@ -311,15 +331,25 @@ export class LeaseKeeper {
   /** A starting thread slows the first work down. It can wait while each lease would outlast the longest stall without it. */
   #startRenewalFor(ttlMs: number): void {
     const start = (): void => this.#renewWith(this.#startRenewer())
-    if (ttlMs < longTtlMs || ttlMs < 2 * this.#maxStallMs || keeps(this.#world, 'max-outage')) start()
-    else this.#lateStart ??= this.#world.timers.after(lateStartMs, start)
+    const delayMs = keeps(this.#world, 'work-leases') ? lateStartMs : minRenewalMs
+    const outlastsStall =
+      ttlMs >= longTtlMs && ttlMs * heldFraction >= delayMs + this.#maxStallMs + reconnectMs
+    if (!outlastsStall || keeps(this.#world, 'max-outage')) start()
+    else this.#lateStart ??= this.#world.timers.after(delayMs, start)
+  }
+
+  #intervalMs(ttlMs: number): number {
+    return renewalIntervalMs(ttlMs, keeps(this.#world, 'work-leases') ? undefined : this.#world.maxOutageMs)
   }
 
   #renewWith(renewer: Renewer): void {
     this.#lateStart?.cancel()
     this.#renewer = renewer
-    for (const { id, slot, ttlMs, sentMs } of this.#kept.values())
-      renewer.request({ type: 'add', lease: id, slot, ttlMs, sentMs })
+    for (const kept of this.#kept.values()) this.#startRenewing(kept)
+  }
+
+  #startRenewing({ id: lease, slot, ttlMs, sentMs }: KeptLeaseHandle): void {
+    this.#renewer?.request({ type: 'add', lease, slot, ttlMs, sentMs, intervalMs: this.#intervalMs(ttlMs) })
   }
 
   #startRenewer(): Renewer {

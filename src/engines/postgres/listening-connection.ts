@@ -35,11 +35,6 @@ export class ListeningConnection {
     this.#last = this.#connect(pool).catch(this.#end)
   }
 
-  /** The server process of this connection, unless a pooler has made it up. */
-  get processId(): number | undefined {
-    return this.#client && processIdOf(this.#client)
-  }
-
   /** Returns what stops it. */
   subscribe(subscriber: Subscriber): () => void {
     const { channel } = subscriber

@@ -9,7 +9,6 @@ import { noAdapter } from '../../cluster/client/client-adapters.ts'
 import { closedError } from '../../cluster/store/command-store.ts'
 import type { EngineAdapters } from '../engine-adapters.ts'
 import { Calls } from '../polling/calls.ts'
-import { holdConnection } from '../polling/held-connection.ts'
 import { PollingStore, type RenewingStore } from '../polling/polling-store.ts'
 import { untilReady } from '../until-ready.ts'
 import { checkAlteredSchema } from './altered-schema.ts'
@@ -28,7 +27,7 @@ import {
 } from './options.ts'
 import type { Place } from './place.ts'
 import { PostgresCommands } from './postgres-commands.ts'
-import { PostgresConnection, type Statement } from './postgres-connection.ts'
+import { PostgresConnection } from './postgres-connection.ts'
 import { isOfPooler, postgresError, standbyError } from './postgres-errors.ts'
 import { postgresRenewal } from './renewal-thread.ts'
 import { asynchronousStandby, capabilitiesOf, replicationQuery, settingsQuery } from './server-settings.ts'
@@ -37,7 +36,7 @@ import { SharedPoll } from './shared-poll.ts'
 import { isDirect, unseenRestores } from './timeline.ts'
 import { PostgresNotices } from './postgres-notices.ts'
 import { type SchemaFeatures, schemaFeatures, unsharedSyncs } from './schema-features.ts'
-import type { EngineControl, ServerConnections } from '../../core/contracts/engine-control.ts'
+import type { EngineControl } from '../../core/contracts/engine-control.ts'
 import { sealing } from './sql/sealing.ts'
 
 export type { PostgresStoreOptions }
@@ -128,7 +127,7 @@ async function openOn(
       capabilities,
       history,
       control: {
-        ...identityControl(calls, commands, connection, isPooled),
+        ...identityControl(calls, commands, connection),
         ...migrationControl(() => ({ ...shared, store }), adapters, onPrimary),
         ...formatControl(() => ({ ...shared, store }), adapters),
       },
@@ -170,35 +169,14 @@ function settingUp(world: World, checked: CheckedOptions, connection: PostgresCo
 }
 
 function identityControl(
-  calls: Calls<Statement, readonly Row[]>,
+  calls: Calls<never, unknown>,
   commands: PostgresCommands,
-  connection: PostgresConnection,
-  isPooled: boolean,
+  { timeline }: PostgresConnection,
 ): EngineControl {
-  const { timeline } = connection
   return {
-    connections: isPooled ? undefined : connectionsOf(calls, connection),
     incarnation: () => calls.repeat({}, (attempt) => commands.incarnation(attempt)),
     hasLost: (revision) => calls.repeat({}, (attempt) => commands.hasLost(revision, attempt)),
     serverRuns: async () => timeline.runs,
-  }
-}
-
-/** Not for a client of a pooler, whose restart would look like the client's death. Any role sees all process ids. */
-function connectionsOf(
-  calls: Calls<Statement, readonly Row[]>,
-  connection: PostgresConnection,
-): ServerConnections {
-  const text = `select pid::text as id, concat(pid, ' ', extract(epoch from backend_start)) as life
-    from pg_stat_activity where pid::text = any($1::text[])`
-  const idOf = () => connection.listeningProcess?.toString()
-  return {
-    hold: (onChange) =>
-      holdConnection(calls.world, (events) => connection.listenTo('althing:holder', events), idOf, onChange),
-    async find(ids) {
-      const rows = await calls.run(() => ({ text, values: [ids] }), calls.attempt())
-      return new Map(rows.map(({ id, life }) => [String(id), String(life)]))
-    },
   }
 }
 

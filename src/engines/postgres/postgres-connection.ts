@@ -87,11 +87,6 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
     return !this.timeline.isPooled || this.#listening?.hasOwnSession === true
   }
 
-  /** The server process that has the subscriptions of {@link listenTo}. */
-  get listeningProcess(): number | undefined {
-    return this.#listening?.processId
-  }
-
   get isFull(): boolean {
     const { totalCount = 0, idleCount = 0, waitingCount = 0, options } = this.#options.pool
     const inUse = totalCount - idleCount - this.#kept.idleCount + waitingCount

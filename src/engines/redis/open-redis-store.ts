@@ -1,23 +1,19 @@
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { decorated } from '../../core/base/decorated.ts'
-import { randomId } from '../../core/block/names.ts'
 import { keeps } from '../../core/contracts/compatibility.ts'
-import type { EngineControl, ServerConnections } from '../../core/contracts/engine-control.ts'
+import type { EngineControl } from '../../core/contracts/engine-control.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { JobStore } from '../../core/contracts/job-store.ts'
 import type { Log } from '../../core/contracts/log.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { Calls } from '../polling/calls.ts'
-import { holdConnection } from '../polling/held-connection.ts'
 import { PollingStore, type RenewingStore } from '../polling/polling-store.ts'
-import type { ListenerEvents } from '../polling/server.ts'
 import { renewalOf } from '../renewal.ts'
 import { untilReady } from '../until-ready.ts'
 import { findServer, type FoundServer } from './find-server.ts'
 import { choosePlace, storeOfKeyPrefix, warnOfClientSettings } from './key-prefix.ts'
 import { type CheckedOptions, checkOptions, type RedisStoreOptions } from './options.ts'
 import { SplitWatch, unregister } from './other-stores.ts'
-import type { Link } from './link.ts'
 import { layoutVersion } from './place.ts'
 import { RedisNotices } from './redis-notices.ts'
 import { RedisCommands } from './redis-commands.ts'
@@ -166,7 +162,7 @@ function storeOn(
     epoch,
     openLog: () => logOn(opening),
     plainKeys: (own) => (partitions === 0 ? undefined : new RedisPlainKeys({ ...plain, store: own })),
-    control: { ...controlOf(opening, calls), connections: connectionsOf(opening, calls) },
+    control: controlOf(opening, calls),
     openJobs,
     serverHosts: serverHostsOf(checked),
     ...renewal,
@@ -188,28 +184,6 @@ function controlOf(
     protectTokens: () => void (connection.protectsTokens = true),
     skipTo: (to) => untilReady(world, timeoutMs, redisError, () => connection.skipTo(to)),
     seal: (part, note) => untilReady(world, timeoutMs, redisError, () => connection.seal(part, note)),
-  }
-}
-
-/** Each connection subscribes to a channel of its own. A node of a Cluster cannot count the subscribers of others. */
-function connectionsOf(
-  { world, connection, server, checked: { place } }: Opening,
-  calls: Calls<ScriptCall, unknown>,
-): ServerConnections | undefined {
-  if (server.settings.mode === 'cluster') return undefined
-  const channelOf = (id: string): string => `${place.broadcasts}:holder-${id}`
-  return {
-    hold(onChange) {
-      let id = ''
-      const subscribe = (events: ListenerEvents) =>
-        connection.subscribe(channelOf((id = randomId(world))), events)
-      return holdConnection(world, subscribe, () => id, onChange)
-    },
-    async find(ids) {
-      const count = (link: Link) => link.command('pubsub', ['numsub', ...ids.map(channelOf)])
-      const counts = (await connection.run(() => count, calls.attempt())) as unknown[]
-      return new Map(ids.filter((_, at) => Number(counts[2 * at + 1]) > 0).map((id) => [id, id]))
-    },
   }
 }
 

@@ -24,6 +24,8 @@ export class TcpProxy {
   losesAnswerWith: string | undefined
   /** The next connection is accepted, and carries nothing. */
   swallowsNext = false
+  /** So are all new connections. */
+  swallows = false
   /** New connections carry no answer for this long. */
   handshakeMs = 0
   readonly #server: Server
@@ -75,7 +77,7 @@ export class TcpProxy {
     const pair = new Pair(this, client, server, () => this.#pairs.delete(pair))
     this.#pairs.add(pair)
     if (this.refuses) pair.destroy()
-    if (this.swallowsNext) pair.swallow()
+    if (this.swallowsNext || this.swallows) pair.swallow()
     this.swallowsNext = false
     if (this.handshakeMs === 0) return
     server.pause()

@@ -284,7 +284,6 @@ export class ClaimLoop implements Claimer, ClaimOwner {
       let delayMs = retryMs
       try {
         const lease = await keeper.keep(outlastingTtlMs(this.link.world, ttlMs, isTtlGiven), { signal })
-        if (isTtlGiven !== true) keeper.holders?.allowTakeover(lease)
         const over = new AbortController()
         await withAnySignal([signal, lease.lost, over.signal], (any) => this.#serve(lease, any, over))
       } catch (error) {

@@ -1,5 +1,6 @@
 import { detached } from '../../base/async-context.ts'
 import { backoffMs } from '../../base/backoff.ts'
+import { createDeferred, type Deferred } from '../../base/deferred.ts'
 import { putJson } from '../../block/key-operations.ts'
 import { isPermanent } from '../../contracts/background-failure.ts'
 import { ifError, isAlthingError } from '../../contracts/errors.ts'
@@ -27,20 +28,21 @@ const entryTtlMs = { min: 15_000, max: 3_600_000 }
 const maxWrites = 64
 const closeMs = 1_000
 
-/** Stores this process's entry, and a mark on each of its leases. No caller waits for that: an unmarked lease just expires. */
+/** Stores this process's entry, and a mark on each of its leases. An unmarked lease just expires. */
 export class Announcer {
   readonly #parts: HolderParts
   readonly #id: string
   readonly #keep: Keep
   readonly #signal: AbortSignal
-  /** Says for each whether it is repeatable. */
-  readonly #unmarked = new Map<LeaseId, boolean>()
+  /** With the caller that waits for the mark, if there is one. */
+  readonly #unmarked = new Map<LeaseId, Deferred<void> | undefined>()
   #presence: Promise<OwnPresence | undefined> | undefined
   #lease: KeptLease | undefined
   #ttlMs = entryTtlMs.min
-  #connection: string | undefined
   #isEntryStale = true
   #isWriting = false
+  #isFailing = false
+  #hurry = new AbortController()
 
   constructor(parts: HolderParts, id: string, keep: Keep, signal: AbortSignal) {
     this.#parts = parts
@@ -49,20 +51,23 @@ export class Announcer {
     this.#signal = signal
   }
 
-  add({ id, ttlMs }: KeptLease, isRepeatable: boolean): void {
-    this.#unmarked.set(id, isRepeatable)
+  add({ id, ttlMs }: KeptLease, marked?: Deferred<void>): void {
+    this.#unmarked.set(id, marked)
     this.#ttlMs = Math.min(entryTtlMs.max, Math.max(this.#ttlMs, ttlMs))
     this.#startWriting()
   }
 
-  forget(lease: LeaseId): void {
-    this.#unmarked.delete(lease)
+  /** Resolves when the entry and the mark are stored, or a write has failed. */
+  addNow(lease: KeptLease): Promise<void> | undefined {
+    const marked = this.#isFailing ? undefined : createDeferred<void>()
+    this.add(lease, marked)
+    this.#hurry.abort()
+    return marked?.promise
   }
 
-  setConnection(connection: string | undefined): void {
-    if (connection === this.#connection) return
-    this.#connection = connection
-    this.refresh()
+  forget(lease: LeaseId): void {
+    this.#unmarked.get(lease)?.resolve()
+    this.#unmarked.delete(lease)
   }
 
   /** Writes the entry again, which shows the others that this process can reach the store. */
@@ -73,6 +78,7 @@ export class Announcer {
 
   /** Call it after the signal has fired. */
   async close(): Promise<void> {
+    this.#hurry.abort()
     const released = this.#lease?.release({ timeoutMs: closeMs })
     await Promise.allSettled([released, this.#presence?.then((presence) => presence?.close())])
   }
@@ -89,11 +95,14 @@ export class Announcer {
 
   async #writeAll(): Promise<void> {
     const { world } = this.#parts
-    await pause(world, delayMs, this.#signal)
+    await pause(world, delayMs, (this.#hurry = new AbortController()).signal)
     for (let failures = 0; this.#hasNews; ) {
       try {
         await this.#write()
+        this.#isFailing = false
       } catch (error) {
+        this.#isFailing = true
+        for (const marked of this.#unmarked.values()) marked?.resolve()
         // It stays busy for good, so a role without the permission is refused only once.
         if (isPermanent(error) || isAlthingError(error, 'closed')) return
         await pause(world, backoffMs(world.random, retryPauses, failures++), this.#signal)
@@ -106,14 +115,15 @@ export class Announcer {
     const { store, world, ownsFolder } = this.#parts
     if (!ownsFolder) this.#presence ??= world.presence?.announce().catch(() => undefined)
     const presence = await this.#presence
-    await this.#writeEntry(presence?.sign)
-    const mark = async ([lease, isRepeatable]: [LeaseId, boolean]): Promise<void> => {
-      const value: LeaseMark = { seal: sealOf(presence?.secret ?? '', lease), isRepeatable }
+    const leases = [...this.#unmarked.keys()].slice(0, maxWrites)
+    const mark = async (lease: LeaseId): Promise<void> => {
+      const value: LeaseMark = { seal: sealOf(presence?.secret ?? '', lease) }
       const put = putJson(marksPrefix(this.#id) + lease, value, lease)
       await store.txn({ then: [put] }, { signal: this.#signal }).catch(ifError('lease-not-found'))
-      if (this.#unmarked.get(lease) === isRepeatable) this.#unmarked.delete(lease)
     }
-    await Promise.all([...this.#unmarked].slice(0, maxWrites).map(mark))
+    const ends = await Promise.allSettled([this.#writeEntry(presence?.sign), ...leases.map(mark)])
+    for (const end of ends) if (end.status === 'rejected') throw end.reason
+    for (const lease of leases) this.forget(lease)
   }
 
   async #writeEntry(sign: string | undefined): Promise<void> {
@@ -124,9 +134,8 @@ export class Announcer {
     const isKept = former?.isValid === true && former.ttlMs >= this.#ttlMs
     if (isKept && !this.#isEntryStale) return
     const lease = isKept ? former : await this.#keep(this.#ttlMs, call)
-    this.forget(lease.id)
     this.#isEntryStale = false
-    const entry: ProcessEntry = { program, sign, ownsFolder, connection: this.#connection }
+    const entry: ProcessEntry = { program, sign, ownsFolder }
     try {
       await store.txn({ then: [putJson(processesPrefix + this.#id, entry, lease.id)] }, call)
     } catch (error) {

@@ -21,8 +21,6 @@ export interface ProcessEntry {
   readonly sign?: string | undefined
   /** The process has opened the store's folder itself, which only one can do at a time. */
   readonly ownsFolder?: boolean
-  /** See `ServerConnections`. */
-  readonly connection?: string | undefined
   /** Set by another process that has missed this one. The process clears it if it lives. */
   readonly isMissed?: boolean
 }
@@ -30,8 +28,6 @@ export interface ProcessEntry {
 export interface LeaseMark {
   /** Any role may put a key on any lease. Only the holder and its machine can compute this. */
   readonly seal: string
-  /** The lease owns only fenced, at-least-once work. */
-  readonly isRepeatable: boolean
 }
 
 export function sealOf(secret: string, lease: LeaseId): string {

@@ -6,44 +6,15 @@ import type { SimulatedProcess } from '../../../testing/world/simulated-process.
 import { prefixRange } from '../../base/bytes.ts'
 import { putJson } from '../../block/key-operations.ts'
 import { eventually, keysUnder, simulate, sleep, type TestBed } from '../../block/test-bed.test-support.ts'
-import type { ServerConnections } from '../../contracts/engine-control.ts'
+import { newestRelease } from '../../contracts/compatibility.ts'
 import type { World } from '../../contracts/world.ts'
 import { holdersPrefix, marksPrefix, processesPrefix, sealOf } from './holder-records.ts'
 
 const waitLine = /its locks and work wait until its leases expire/
 
-/** A server's list of connections, which a test can change. */
-class Connections {
-  readonly #open = new Map<string, string>()
-  readonly #listeners = new Map<string, (id: string | undefined) => void>()
-  #count = 0
-
-  of(client: string): ServerConnections {
-    return {
-      hold: (onChange) => {
-        this.#listeners.set(client, onChange)
-        this.reconnect(client)
-        return () => this.drop(client)
-      },
-      find: async (ids) =>
-        new Map([...this.#open.values()].filter((id) => ids.includes(id)).map((id) => [id, id])),
-    }
-  }
-
-  drop(client: string): void {
-    this.#open.delete(client)
-  }
-
-  reconnect(client: string): void {
-    this.#open.set(client, String(++this.#count))
-    this.#listeners.get(client)?.(this.#open.get(client))
-  }
-}
-
 interface Setup extends OpenOptions {
   readonly host?: string
   readonly url?: string
-  readonly connections?: Connections
 }
 
 /** Starts processes that all want the same work, and notes when each gets it. */
@@ -57,17 +28,15 @@ class Fleet {
   }
 
   spawn(name: string, setup: Setup, main: (althing: Althing) => Promise<void>): SimulatedProcess {
-    const { host = name, url = 'althing://node:7400', connections, ...options } = setup
+    const { host = name, url = 'althing://node:7400', ...options } = setup
     const log: World['logger']['log'] = (_, text, fields) =>
       void (waitLine.test(text) && this.waits.push(fields))
     const start = async (world: World): Promise<void> => {
       const althing = await open(url, {
-        compatibility: '0.6',
+        compatibility: newestRelease,
         world: { ...world, logger: { log } },
         ...options,
       })
-      if (connections !== undefined)
-        Object.defineProperty(althing.raw, 'control', { value: { connections: connections.of(name) } })
       await main(althing)
     }
     return this.#bed.simulation.process(name, start, { host })
@@ -169,9 +138,28 @@ describe('proof of death', () => {
       holder.crash('kill')
       await wait(15_000)
       expect(fleet.of('other')).toEqual([])
-      await wait(55_000)
-      expect([...fleet.of('other'), ...fleet.of('third')].sort()).toEqual(all)
-      expect(fleet.waits).toMatchObject([{ waitMs: expect.toSatisfy((ms) => ms > 30_000 && ms < 65_000) }])
+      await wait(27_000)
+      const moved = () => [...fleet.of('other'), ...fleet.of('third')].sort()
+      expect(moved()).toEqual(['cron', 'job', 'lock', 'step'])
+      await wait(20_000)
+      expect(moved()).toEqual(all)
+      expect(fleet.waits).toMatchObject([{ waitMs: expect.toSatisfy((ms) => ms > 20_000 && ms < 45_000) }])
+    }))
+
+  test('a process that is killed as its work begins passes that work on at once', () =>
+    simulate(async ({ world }, bed) => {
+      const fleet = new Fleet(bed)
+      const attempts: number[] = []
+      const process = fleet.spawn('worker', {}, async (althing) => {
+        const queue = althing.queues.open('mails', { backoff: { first: 1, most: 1 } })
+        queue.process((job) => {
+          if (attempts.push(job.attempt) < 3) bed.simulation.after(0, () => process.restart('kill'))
+          return new Promise(() => {})
+        })
+        await queue.add(1, { id: 'one' })
+      })
+      await sleep(world, 10_000)
+      expect(attempts).toEqual([1, 2, 3])
     }))
 
   test("under '0.5' the lease decides", () =>
@@ -195,53 +183,24 @@ describe('proof of death', () => {
     }))
 })
 
-describe("the server's word that a connection is gone", () => {
-  const cutOff = (options: Setup, body: (pair: Pair, connections: Connections) => Promise<void>) => {
-    const connections = new Connections()
-    return withPair({ connections, ...options }, { connections }, (pair) => {
-      connections.drop('holder')
-      return body(pair, connections)
-    })
-  }
-
-  test('moves jobs and steps, but no lock, leadership or cron run', () =>
-    cutOff({}, async ({ fleet, bed, wait }) => {
-      bed.isolate('holder')
-      await wait(5_000)
-      expect(fleet.of('other')).toEqual([])
-      await wait(5_000)
-      expect([fleet.of('other'), fleet.waits.length]).toEqual([['job', 'step'], 1])
-    }))
-
-  test('moves nothing if maxOutage is set', () =>
-    cutOff({ maxOutage: '30s' }, async ({ fleet, bed, wait }) => {
-      bed.isolate('holder')
-      await wait(15_000)
-      expect(fleet.of('other')).toEqual([])
-    }))
-
-  test('moves nothing after a restart of the server, however late the holder returns', () =>
-    cutOff({}, async ({ fleet, bed, wait }, connections) => {
-      bed.isolate('holder')
-      connections.reconnect('other')
-      await wait(15_000)
-      expect([fleet.of('other'), fleet.waits.length]).toEqual([[], 1])
-    }))
-
-  test('moves nothing if the holder reconnects in time', () =>
-    cutOff({}, async ({ fleet, wait }, connections) => {
-      await wait(4_000)
-      connections.reconnect('holder')
-      await wait(15_000)
-      expect([fleet.of('other'), fleet.waits]).toEqual([[], []])
-    }))
-})
+test.each([
+  { cutMs: 30_000, moved: [] },
+  { cutMs: 45_000, moved: ['cron', 'job', 'step'] },
+])('a worker that is cut off for $cutMs ms loses $moved', ({ cutMs, moved }) =>
+  withPair({}, {}, async ({ fleet, bed, wait }) => {
+    const heal = bed.isolate('holder')
+    await wait(cutMs)
+    heal()
+    await wait(12_000)
+    expect(fleet.of('other').filter((work) => ['cron', 'job', 'step'].includes(work))).toEqual(moved)
+  }),
+)
 
 test.each(effort([1], [1, 2, 3, 4, 5, 6]))(
   'two holders never act at once, and no living holder loses its lock (seed %i)',
   (seed) =>
     simulate(async ({ world }, bed) => {
-      const [fleet, connections] = [new Fleet(bed), new Connections()]
+      const fleet = new Fleet(bed)
       const held = new Map<string, Lock>()
       const seen = { overlaps: 0, losses: 0, turns: 0 }
       const contend = (name: string) => async (althing: Althing) => {
@@ -260,7 +219,7 @@ test.each(effort([1], [1, 2, 3, 4, 5, 6]))(
         }
       }
       const processes = ['a1', 'a2', 'b1', 'b2'].map((name) =>
-        fleet.spawn(name, { host: name.slice(0, 1), connections }, contend(name)),
+        fleet.spawn(name, { host: name.slice(0, 1) }, contend(name)),
       )
       await sleep(world, 3_000)
       for (let round = 0; round < effort(6, 18); round++) {
@@ -277,11 +236,9 @@ test.each(effort([1], [1, 2, 3, 4, 5, 6]))(
         }
         const heal = round % 3 === 1 ? bed.isolate(victim.host) : undefined
         if (heal === undefined) victim.pause()
-        connections.drop(victim.name)
         await sleep(world, world.random.integer(1_000, 12_000))
         heal?.()
         victim.resume()
-        connections.reconnect(victim.name)
       }
       expect(seen).toMatchObject({ overlaps: 0, losses: 0 })
     }, seed),

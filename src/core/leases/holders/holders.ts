@@ -6,7 +6,7 @@ import { objectFromBytes } from '../../base/json-bytes.ts'
 import { sharedAbortController } from '../../base/shared-abort.ts'
 import { randomId } from '../../block/names.ts'
 import { followRange, type RangeState } from '../../block/range-follower.ts'
-import type { LeaseId } from '../../contracts/store.ts'
+import type { CallOptions, LeaseId } from '../../contracts/store.ts'
 import { settledWithin, untilAborted } from '../../contracts/waiting.ts'
 import type { KeptLease } from '../kept-lease.ts'
 import { Announcer, type Keep } from './announcer.ts'
@@ -15,6 +15,11 @@ import { Witness } from './witness.ts'
 
 /** The longest that a process's first lease waits for the leases of its predecessor to end. */
 const firstLookMs = 500
+/** The default TTL of locks. With `maxOutage`, the leases of running work are longer. */
+const shortTtlMs = 30_000
+/** The longest that a lease waits for its mark. */
+const markMs = 2_000
+const isEntryLease = Symbol('isEntryLease')
 
 /** Links each lease to its process, so that proof of a process's death ends them all. Idle until the first lease. */
 export class Holders {
@@ -27,11 +32,10 @@ export class Holders {
   readonly #closing = sharedAbortController()
   #announcer: Announcer | undefined
   #firstLook: Promise<void> | undefined
-  #disconnect: (() => void) | undefined
 
   constructor(parts: HolderParts, keep: Keep) {
     this.#parts = parts
-    this.#keep = keep
+    this.#keep = (ttlMs, options) => keep(ttlMs, Object.assign({ [isEntryLease]: true }, options))
   }
 
   /** Returns a promise during the first look for dead holders. A `tryAcquire` that waits for it finds their locks free. */
@@ -41,17 +45,17 @@ export class Holders {
     return this.#firstLook && untilAborted(this.#firstLook, signal)
   }
 
-  add(lease: KeptLease): void {
-    if (this.endsWithProcess) this.#announcer?.add(lease, false)
-  }
-
   /**
-   * Declares that the lease owns only fenced, at-least-once work, which may move when this process loses its
-   * connection. Never give such a lease back. An explicit `maxOutage` is a promise, and so outranks this.
+   * Marks a new lease as this process's. Nothing may be done under a long one until the result resolves, or a kill at
+   * that moment would cost the whole TTL. A short one is marked in the background, and only if it lasts.
    */
-  allowTakeover(lease: KeptLease): void {
-    if (this.endsWithProcess && this.#parts.world.isMaxOutageDefault === true)
-      this.#announcer?.add(lease, true)
+  add(lease: KeptLease, options: CallOptions): Promise<void> | undefined {
+    if (!this.endsWithProcess || isEntryLease in options) return undefined
+    if (lease.ttlMs <= shortTtlMs) return void this.#announcer?.add(lease)
+    const marked = this.#announcer?.addNow(lease)
+    return (
+      marked && untilAborted(settledWithin(this.#parts.world, marked, markMs), options.signal).then(() => {})
+    )
   }
 
   forget(lease: LeaseId): void {
@@ -60,7 +64,6 @@ export class Holders {
 
   async close(): Promise<void> {
     this.#closing.abort()
-    this.#disconnect?.()
     await this.#announcer?.close()
   }
 
@@ -86,14 +89,9 @@ export class Holders {
     // The store is closed, or the role may not read the entries. That leaves everything to the leases.
     const stop = (): void => {
       unfollowed.abort()
-      this.#disconnect?.()
       looked.resolve()
     }
     following.then(stop, stop)
-    this.#disconnect = store.control?.connections?.hold((connection) => {
-      witness.connection = connection
-      announcer.setConnection(connection)
-    })
     void witness.run()
     await settledWithin(world, looked.promise, firstLookMs)
     this.#firstLook = undefined

@@ -26,19 +26,13 @@ interface Other {
   readonly left: AbortController
   /** This machine can tell whether it lives, so nothing else needs to be asked. */
   isNear: boolean
-  /** The connection of our own that was open when the server last listed this one's. */
-  seenWith?: string | undefined
-  goneSinceMs?: number | undefined
   nextLookMs: number
 }
 
 const tickMs = 2_000
-/** Enough for a living process to reconnect, or to write its entry. */
-const graceMs = 5_000
-const graceTickMs = 500
-/** A process asks about this many of those after it: about their connections, and about their renewals. */
-const maxAsked = { connections: 32, renewals: 2 }
-/** Renewals leave two thirds of the TTL. */
+/** A process asks about the renewals of this many of those after it. */
+const maxAsked = 2
+/** Renewals leave at least two thirds of the TTL. */
 const overdueShare = 0.6
 const recheckPauses = { minMs: 50, maxMs: 2_000 }
 const maxRevokes = 64
@@ -46,22 +40,15 @@ const waitMessage =
   'a process has stopped answering, but may be alive; its locks and work wait until its leases expire'
 
 /**
- * Ends the leases of other processes early (docs/decisions/0190-proof-of-death-ends-leases.md).
- *
- * | evidence                                                       | ends              |
- * | -------------------------------------------------------------- | ----------------- |
- * | we own the folder that it owned, or our machine says it's dead | all its leases    |
- * | the server lost its connection, and kept ours                  | repeatable leases |
- * | anything else, such as a missed renewal                        | none; logs a line |
+ * Ends the leases of a process that is proved dead: we own the folder that it owned, or our machine says so. A process
+ * that has only gone silent may still be at work, so it keeps its leases, and one line is logged
+ * (docs/decisions/0190-proof-of-death-ends-leases.md).
  */
 export class Witness {
-  /** This process's own connection; see `ServerConnections`. */
-  connection: string | undefined
   readonly #parts: HolderParts
   readonly #ownKey: string
   readonly #signal: AbortSignal
   readonly #others = new Map<string, Other>()
-  #hurry = new AbortController()
 
   constructor(parts: HolderParts, ownKey: string, signal: AbortSignal) {
     this.#parts = parts
@@ -78,34 +65,25 @@ export class Witness {
       if (kv.key === this.#ownKey || known?.kv.modRevision === kv.modRevision) continue
       const entry = objectFromBytes<ProcessEntry>(kv.value) ?? {}
       const other = known ?? { kv, entry, left: new AbortController(), isNear: false, nextLookMs: 0 }
-      if (entry.connection !== other.entry.connection) other.seenWith = undefined
-      if (entry.isMissed !== true) other.goneSinceMs = undefined
       this.#others.set(kv.key, Object.assign(other, { kv, entry }))
       if (known === undefined) examined.push(new Promise((done) => void this.#follow(other, done)))
     }
     await Promise.all(examined)
-    this.#hurry.abort()
   }
 
   /** Asks the server about the processes of other machines, until the signal fires. */
   async run(): Promise<void> {
     const { world } = this.#parts
     while (!this.#signal.aborted) {
-      this.#hurry = new AbortController()
       const far = [...this.#others.values()].filter(({ isNear }) => !isNear)
       const order = ({ kv }: Other): string => `${Number(kv.key < this.#ownKey)}${kv.key}`
       far.sort((a, b) => (order(a) < order(b) ? -1 : 1))
       try {
-        await this.#askAboutConnections(far)
         await this.#askAboutRenewals(far)
       } catch (error) {
-        for (const other of far) other.goneSinceMs = undefined
         if (!this.#mayRetry(error)) break
       }
-      const isInGrace = far.some(({ goneSinceMs, entry }) => goneSinceMs !== undefined && !entry.isMissed)
-      await withAnySignal([this.#signal, this.#hurry.signal], (either) =>
-        pause(forUpkeep(world), untilTickMs(world.clock, isInGrace ? graceTickMs : tickMs), either),
-      )
+      await pause(forUpkeep(world), untilTickMs(world.clock, tickMs), this.#signal)
     }
   }
 
@@ -143,56 +121,29 @@ export class Witness {
     return true
   }
 
-  async #askAboutConnections(far: readonly Other[]): Promise<void> {
-    const { store, world } = this.#parts
-    const own = this.connection
-    const asked = far
-      .filter(({ entry, seenWith }) => typeof entry.connection === 'string' && (!entry.isMissed || seenWith))
-      .slice(0, maxAsked.connections)
-      .map((other) => ({ other, id: other.entry.connection as string, revision: other.kv.modRevision }))
-    if (asked.length === 0) return
-    const open = own && (await store.control?.connections?.find([own, ...asked.map(({ id }) => id)]))
-    const ours = open ? open.get(own) : undefined
-    const nowMs = world.clock.monotonicMs()
-    for (const { other, id, revision } of asked) {
-      if (other.kv.modRevision !== revision) continue
-      if (!open || ours === undefined) other.goneSinceMs = undefined
-      else if (open.has(id)) Object.assign(other, { seenWith: ours, goneSinceMs: undefined })
-      // A restart of the server, or of a proxy before it, has replaced our connection too.
-      else if (nowMs - (other.goneSinceMs ??= nowMs) >= graceMs)
-        await this.#miss(other, other.seenWith === ours)
-    }
-  }
-
   async #askAboutRenewals(far: readonly Other[]): Promise<void> {
     const { store, world } = this.#parts
-    for (const other of far.filter(({ entry }) => !entry.isMissed).slice(0, maxAsked.renewals)) {
+    for (const other of far.filter(({ entry }) => !entry.isMissed).slice(0, maxAsked)) {
       if (world.clock.monotonicMs() < other.nextLookMs) continue
       const { lease } = other.kv
       const found = await store.leases({ signal: this.#signal }, [lease])
       const { ttlMs = tickMs, remainingMs = ttlMs } = found.find((each) => each.lease === lease) ?? {}
       const untilOverdueMs = remainingMs - overdueShare * ttlMs
       other.nextLookMs = world.clock.monotonicMs() + untilOverdueMs
-      if (untilOverdueMs < 0) await this.#miss(other, false)
+      if (untilOverdueMs < 0) await this.#miss(other)
     }
   }
 
   /** Whoever marks the entry logs the line, so a fleet logs it once. */
-  async #miss(other: Other, isCutOff: boolean): Promise<void> {
+  async #miss(other: Other): Promise<void> {
     const { store, world } = this.#parts
     const { kv, entry } = other
     const call = { signal: this.#signal }
     const compare = [writtenAt(kv.key, kv.modRevision)]
-    const marks = await this.#marksOf(other)
-    // Our copy may be behind. A process that has written its entry since then can reach the store.
-    if (!(await store.txn({ compare }, call)).succeeded) return
-    const ended = marks.filter(({ isRepeatable }) => isCutOff && isRepeatable === true)
-    await this.#revoke(ended)
-    const left = marks.filter((mark) => !ended.includes(mark)).map(({ lease }) => lease)
-    const statuses = left.length === 0 || entry.isMissed ? [] : await store.leases(call, left)
+    const left = (await this.#marksOf(other)).map(({ lease }) => lease)
+    const statuses = left.length === 0 ? [] : await store.leases(call, left)
     const then = [putJson(kv.key, { ...entry, isMissed: true }, kv.lease)]
     const { succeeded } = await store.txn({ compare, then }, call)
-    if (isCutOff) other.seenWith = undefined
     const waitMs = statuses
       .filter(({ lease }) => left.includes(lease))
       .reduce((longest, { ttlMs, remainingMs = ttlMs }) => Math.max(longest, Math.ceil(remainingMs)), 0)

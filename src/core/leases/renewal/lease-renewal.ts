@@ -1,25 +1,34 @@
 import { assert } from '../../base/assert.ts'
 import { type LeaseId, storeLimits } from '../../contracts/store.ts'
-import { localDeadlineMs } from './local-deadline.ts'
+import { localDeadlineMs, reconnectMs } from './local-deadline.ts'
 
 /**
  * Decides which leases to renew, and when. Pure: time comes with each event, and what is to be done comes back as effects.
  *
- * - A lease is renewed a third of its time after its last acknowledged renewal was sent.
+ * - A lease is renewed one interval after its last acknowledged renewal was sent: a third of its ttl, unless it is given.
  * - Leases that are at least halfway there join that renewal, so a process's leases soon share one wake-up and one request.
  * - A failed renewal is tried again after a pause that starts at a sixtieth of the ttl and doubles, up to a third of the ttl or 3 s.
+ * - A lease with a shorter interval has little time left after an outage. No pause or hanging call may use that time up.
  * - Past the local deadline a lease is given up for good, even if the store still has it: what has lapsed stays lapsed.
  * - While the application has been silent for more than `maxStallMs`, nothing is renewed: a program that hangs gives its rights up.
  */
 export type RenewalEvent =
-  /** `sentMs`: when the grant, now acknowledged, was sent. */
-  | { readonly type: 'leaseAdded'; readonly lease: LeaseId; readonly ttlMs: number; readonly sentMs: number }
+  | LeaseAdded
   | { readonly type: 'leaseRemoved'; readonly lease: LeaseId }
   /** Nothing but time: due at {@link LeaseRenewal.nextWakeMs}. */
   | { readonly type: 'timePassed' }
   | { readonly type: 'renewalAcknowledged'; readonly lease: LeaseId; readonly sentMs: number }
   /** `gone`: the store has no such lease any more. Otherwise the call failed and the lease may well live. */
   | { readonly type: 'renewalFailed'; readonly lease: LeaseId; readonly gone: boolean }
+
+interface LeaseAdded {
+  readonly type: 'leaseAdded'
+  readonly lease: LeaseId
+  readonly ttlMs: number
+  /** When the grant, now acknowledged, was sent. */
+  readonly sentMs: number
+  readonly intervalMs?: number
+}
 
 export type RenewalEffect =
   /** Call the store, and report the answer as an event. At most one call per lease is under way. */
@@ -38,6 +47,7 @@ export interface RenewalMoment {
 
 interface Entry {
   readonly ttlMs: number
+  readonly intervalMs: number
   /** Of the last acknowledged grant or renewal. */
   sentMs: number
   /** When to send the next renewal. Never later than the local deadline. */
@@ -51,6 +61,7 @@ interface Entry {
 const silencePollMs = 250
 /** A long lease must not sleep through the end of an outage. */
 const maxRetryPauseMs = 3_000
+const minRetryPauseMs = 250
 
 export class LeaseRenewal {
   readonly #entries = new Map<LeaseId, Entry>()
@@ -106,15 +117,10 @@ export class LeaseRenewal {
     }
   }
 
-  #add(event: { readonly lease: LeaseId; readonly ttlMs: number; readonly sentMs: number }): void {
-    assert(!this.#entries.has(event.lease), 'a lease is added once', { lease: event.lease })
-    this.#entries.set(event.lease, {
-      ttlMs: event.ttlMs,
-      sentMs: event.sentMs,
-      dueMs: event.sentMs + event.ttlMs / 3,
-      failures: 0,
-      underWay: false,
-    })
+  #add({ lease, ttlMs, sentMs, intervalMs = ttlMs / 3 }: LeaseAdded): void {
+    assert(!this.#entries.has(lease), 'a lease is added once', { lease })
+    const dueMs = sentMs + intervalMs
+    this.#entries.set(lease, { ttlMs, intervalMs, sentMs, dueMs, failures: 0, underWay: false })
   }
 
   #acknowledge(lease: LeaseId, sentMs: number, nowMs: number): RenewalEffect[] {
@@ -126,7 +132,7 @@ export class LeaseRenewal {
     if (nowMs >= localDeadlineMs(entry.sentMs, entry.ttlMs)) return []
     entry.failures = 0
     entry.sentMs = Math.max(entry.sentMs, sentMs)
-    entry.dueMs = entry.sentMs + entry.ttlMs / 3
+    entry.dueMs = entry.sentMs + entry.intervalMs
     return [{ type: 'recordRenewal', lease, sentMs: entry.sentMs }]
   }
 
@@ -138,7 +144,8 @@ export class LeaseRenewal {
       return [{ type: 'giveUp', lease, reason: 'gone' }]
     }
     entry.underWay = false
-    entry.dueMs = nowMs + retryPauseMs(entry.ttlMs, entry.failures)
+    const maxPauseMs = Math.max(minRetryPauseMs, untilLastChanceMs(entry, nowMs))
+    entry.dueMs = nowMs + Math.min(maxPauseMs, retryPauseMs(entry.ttlMs, entry.failures))
     entry.failures += 1
     return []
   }
@@ -166,15 +173,14 @@ export class LeaseRenewal {
   #renewEarly(effects: RenewalEffect[], nowMs: number): void {
     for (const [lease, entry] of this.#entries) {
       if (effects.length >= storeLimits.renewalsMax) return
-      if (!entry.underWay && entry.failures === 0 && nowMs >= entry.sentMs + entry.ttlMs / 6)
+      if (!entry.underWay && entry.failures === 0 && nowMs >= entry.sentMs + entry.intervalMs / 2)
         effects.push(this.#renew(lease, entry, nowMs))
     }
   }
 
   #renew(lease: LeaseId, entry: Entry, nowMs: number): RenewalEffect {
     entry.underWay = true
-    const leftMs = localDeadlineMs(entry.sentMs, entry.ttlMs) - nowMs
-    return { type: 'renew', lease, timeoutMs: attemptTimeoutMs(entry.ttlMs, leftMs) }
+    return { type: 'renew', lease, timeoutMs: attemptTimeoutMs(entry, nowMs) }
   }
 
   #isSilent(moment: RenewalMoment): boolean {
@@ -188,6 +194,13 @@ export function retryPauseMs(ttlMs: number, failures: number): number {
 }
 
 /** A try may take a quarter of the ttl, so that a lost request leaves time for others; never beyond the deadline. */
-function attemptTimeoutMs(ttlMs: number, leftMs: number): number {
-  return Math.max(1, Math.ceil(Math.min(ttlMs / 4, leftMs)))
+function attemptTimeoutMs(entry: Entry, nowMs: number): number {
+  const leftMs = localDeadlineMs(entry.sentMs, entry.ttlMs) - nowMs
+  const untilLastMs = untilLastChanceMs(entry, nowMs)
+  return Math.max(1, Math.ceil(Math.min(entry.ttlMs / 4, leftMs, untilLastMs > 0 ? untilLastMs : leftMs)))
+}
+
+/** Until the end of the longest outage that the interval was chosen for. A new call must begin then. */
+function untilLastChanceMs({ sentMs, ttlMs, intervalMs }: Entry, nowMs: number): number {
+  return intervalMs < ttlMs / 3 ? localDeadlineMs(sentMs, ttlMs) - reconnectMs - nowMs : Infinity
 }

@@ -17,3 +17,19 @@ export function localDeadlineMs(sentMs: number, ttlMs: number): number {
 export function isHeldAt(nowMs: number, sentMs: number, ttlMs: number): boolean {
   return nowMs < localDeadlineMs(sentMs, ttlMs)
 }
+
+/** A lease that must outlast an outage is renewed at most this often. */
+export const minRenewalMs = 2_000
+/** After the longest outage, this much time is left to reconnect and renew. */
+export const reconnectMs = 4_000
+
+/** The shortest TTL that outlasts an outage, even one that begins just as a renewal is due. */
+export function ttlToOutlastMs(outageMs: number): number {
+  return Math.ceil((minRenewalMs + outageMs + reconnectMs) / heldFraction)
+}
+
+/** A third of the TTL, or less if the lease then outlasts an outage of `outageMs`. */
+export function renewalIntervalMs(ttlMs: number, outageMs: number | undefined): number {
+  if (outageMs === undefined || ttlMs < ttlToOutlastMs(outageMs)) return ttlMs / 3
+  return Math.min(ttlMs / 3, ttlMs * heldFraction - outageMs - reconnectMs)
+}

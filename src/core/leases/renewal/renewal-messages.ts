@@ -12,6 +12,8 @@ export type RenewalRequest =
       readonly slot: number
       readonly ttlMs: number
       readonly sentMs: number
+      /** Between renewals. Default: a third of the TTL. */
+      readonly intervalMs?: number
     }
   /** Leave this lease alone. Answered with `removed`. */
   | { readonly type: 'remove'; readonly lease: LeaseId }

@@ -59,12 +59,7 @@ export class RenewalRunner {
       return
     }
     this.#slotOf.set(request.lease, request.slot)
-    this.#step({
-      type: 'leaseAdded',
-      lease: request.lease,
-      ttlMs: request.ttlMs,
-      sentMs: request.sentMs,
-    })
+    this.#step({ ...request, type: 'leaseAdded' })
   }
 
   /** Renews nothing any more. Idempotent. */

@@ -235,7 +235,6 @@ export class HeldTasks implements OwnTasks {
     const lease = await keeper.keep(outlastingTtlMs(this.#world, ttlMs), { signal })
     if (signal.aborted) return await lease.release()
     this.#lease = lease
-    keeper.holders?.allowTakeover(lease)
     lease.onLost((reason) => this.#lease === lease && this.#loseAll(reason))
   }
 
