@@ -227,9 +227,8 @@ export async function open(target: string | OwnClient, options: OpenOptions = {}
       const { openEventually } = await lateModule(() => import('../engines/open/awaited-store.ts'))
       return await openEventually({ scheme, source }, options, connect)
     })
-    const althing = new Althing(store, world, { ...options, ...observers, pairedLog, pairedBlobs, url })
-    followHolders(openedStores.get(store)?.parts as BlockParts, scheme)
-    return althing
+    return clientOn({ store, world }, scheme, { ...options, ...observers, pairedLog, pairedBlobs, url })
+      .althing
   } catch (error) {
     await Promise.all([pairedLog?.close(), pairedBlobs?.close()])
     throw error
@@ -582,13 +581,23 @@ function followHealth(
 }
 
 /**
- * Only `open` does this: a client that reaches a folder through its owner has the same URL, but must not take that
- * owner for dead. `memory:` dies with its process, and a sharded store ends a lease shard by shard.
+ * @internal What `open` builds on an engine; simulations and tests build their clients here too. The constructor alone
+ * follows no holders: a client that reaches a folder through its owner has the same URL, but must not take that owner for
+ * dead. `memory:` dies with its process, and a sharded store ends a lease shard by shard.
  */
-function followHolders({ store, world, keeper, program }: BlockParts, scheme: string): void {
-  if (keeps(world, 'proof-of-death') || scheme === 'memory' || store.capabilities.sharded === true) return
-  const parts = { store, world, program, ownsFolder: scheme === 'file' }
-  keeper.holders = new Holders(parts, (ttlMs, options) => keeper.keep(ttlMs, options))
+export function clientOn(
+  engine: Pick<Engine, 'store' | 'world'>,
+  scheme: string,
+  options: ConstructorParameters<typeof Althing>[2],
+): { readonly althing: Althing; readonly parts: BlockParts } {
+  const althing = new Althing(engine.store, engine.world, options)
+  const parts = openedStores.get(engine.store)?.parts as BlockParts
+  const { store, world, keeper, program } = parts
+  if (!keeps(world, 'proof-of-death') && scheme !== 'memory' && store.capabilities.sharded !== true)
+    keeper.holders = new Holders({ store, world, program, ownsFolder: scheme === 'file' }, (ttlMs, call) =>
+      keeper.keep(ttlMs, call),
+    )
+  return { althing, parts }
 }
 
 function settingOf({ compatibility, world }: EngineOptions): Setting {

@@ -33,21 +33,24 @@ async function secondsUntilResumed(start: () => Child): Promise<number> {
   return Math.max(...delaysMs) / 1_000
 }
 
-test.skipIf(lacks !== undefined || lacksContainers)('work resumes after a kill', async ({ onTestFinished }) => {
-  const [postgres, redis] = await Promise.all([PostgresServer.start(), RedisServer.start(syncsAlways)])
-  onTestFinished(async () => void (await Promise.all([postgres.stop(), redis.stop()])))
-  const pooler = await PgBouncer.start(postgres, 'pool_mode = transaction')
-  onTestFinished(() => pooler.stop())
-  const stores = {
-    PostgreSQL: `${postgres.url}?schema=direct`,
-    'PostgreSQL behind PgBouncer': `${pooler.url}?schema=pooled`,
-    Redis: `${redis.url}?prefix=case`,
-  }
-  const rows = Object.entries(stores).map(async ([name, url]) => {
-    const times = Object.values(places).map((start, at) => secondsUntilResumed(() => start(url + at)))
-    return [name, ...(await Promise.all(times)).map((seconds) => seconds.toFixed(1))]
-  })
-  const head = ['store', ...Object.keys(places)]
-  const table = [head, head.map(() => '---'), ...(await Promise.all(rows))]
-  console.log(table.map((cells) => `| ${cells.join(' | ')} |`).join('\n'))
-})
+test.skipIf(lacks !== undefined || lacksContainers)(
+  'work resumes after a kill',
+  async ({ onTestFinished }) => {
+    const [postgres, redis] = await Promise.all([PostgresServer.start(), RedisServer.start(syncsAlways)])
+    onTestFinished(async () => void (await Promise.all([postgres.stop(), redis.stop()])))
+    const pooler = await PgBouncer.start(postgres, 'pool_mode = transaction')
+    onTestFinished(() => pooler.stop())
+    const stores = {
+      PostgreSQL: `${postgres.url}?schema=direct`,
+      'PostgreSQL behind PgBouncer': `${pooler.url}?schema=pooled`,
+      Redis: `${redis.url}?prefix=case`,
+    }
+    const rows = Object.entries(stores).map(async ([name, url]) => {
+      const times = Object.values(places).map((start, at) => secondsUntilResumed(() => start(url + at)))
+      return [name, ...(await Promise.all(times)).map((seconds) => seconds.toFixed(1))]
+    })
+    const head = ['store', ...Object.keys(places)]
+    const table = [head, head.map(() => '---'), ...(await Promise.all(rows))]
+    console.log(table.map((cells) => `| ${cells.join(' | ')} |`).join('\n'))
+  },
+)
