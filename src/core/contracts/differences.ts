@@ -795,6 +795,13 @@ export const differences = {
     before: "A lost machine's work waits up to 65 s: twice `maxOutage`, plus 5 s.",
     after: "Leases of running work are renewed every 2 s, so a lost machine's work waits up to 40 s.",
   },
+  'joined-deltas': {
+    since: '0.7',
+    blocks: ['bus'],
+    before: 'A live stream stores each chunk whole, as release 0.6 reads it.',
+    after:
+      "A live stream stores a model's deltas in groups, in about a quarter of the space. Release 0.6 cannot read them.",
+  },
 } as const satisfies Record<string, DifferenceRow>
 
 export type Difference = keyof typeof differences

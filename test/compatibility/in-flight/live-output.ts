@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { eventually } from '../../processes/support/eventually.ts'
-import { awkwardKeys, type Scenario } from './scenario.ts'
+import { awkwardKeys, type Scenario, withSetting } from './scenario.ts'
 
 const retained = { retention: '1h' } as const
 /** Large enough that the older ones leave the stream's head for pages of their own. */
@@ -51,5 +51,22 @@ export const liveParts: Scenario = {
     assert.deepEqual((await live.read())?.chunks, ['old plan', 'old search'])
     await live.produce({}, (output) => output.write('new search'), { append: 'search' })
     assert.deepEqual((await live.read())?.chunks, ['old plan', 'new search'])
+  },
+}
+
+const deltas = awkwardKeys.map((key) => ({ type: 'text-delta', id: 't', delta: key.padEnd(100, '"') }))
+
+/** The first part becomes a page of groups, and the second stays in the head. */
+export const liveDeltas: Scenario = {
+  since: '0.7.0',
+  async begin(recorder, release) {
+    const live = withSetting(recorder, release, '0.7').bus.live<object>('deltas', retained)
+    for (const append of ['first', 'second'])
+      await live.produce({}, ({ write }) => deltas.forEach(write), { append })
+  },
+  async resume({ bus }) {
+    const live = bus.live<object>('deltas', retained)
+    await live.produce({}, ({ write }) => write({}), { append: 'third' })
+    assert.deepEqual((await live.read())?.chunks, [...deltas, ...deltas, {}])
   },
 }

@@ -33,5 +33,5 @@ const accept = ['durable', 'lease-survives-failover', 'server-time'] as const
 export const withSetting = (
   { raw, world }: Althing,
   { main }: Release,
-  compatibility: '0.5' | '0.6' = '0.5',
+  compatibility: '0.5' | '0.6' | '0.7' = '0.5',
 ): Althing => new main.Althing(raw, world, { accept, compatibility })

@@ -3,7 +3,7 @@ import { openTurn } from './agent-turns.ts'
 import { keptDates } from './dates.ts'
 import { erasure } from './erasure.ts'
 import { keptTypes } from './kept-types.ts'
-import { liveOutput, liveParts } from './live-output.ts'
+import { liveDeltas, liveOutput, liveParts } from './live-output.ts'
 import { ownedWork } from './owned-work.ts'
 import * as queues from './queues.ts'
 import * as safeDefaults from './safe-defaults.ts'
@@ -37,6 +37,7 @@ export const scenarios: Scenarios = {
   erasure,
   keptDates,
   keptTypes,
+  liveDeltas,
   liveOutput,
   liveParts,
   openTurn,

@@ -1,12 +1,11 @@
 import type { Addressee } from '../../../core/block/addressed-watch.ts'
 import { withoutDeadline } from '../../../core/block/call-scope.ts'
 import { insist } from '../../../core/block/insist.ts'
-import { recordIn } from '../../../core/block/key-operations.ts'
 import type { KeyValue, WatchEvent } from '../../../core/contracts/store.ts'
 import { keepingAlive, untilAborted } from '../../../core/contracts/waiting.ts'
 import { olderChunks } from './live-pages.ts'
 import type { LiveParts } from './live-parts.ts'
-import { type Cursor, endId, eventId, type Head, isUnstarted } from './live-records.ts'
+import { type Cursor, endId, eventId, type Head, headIn, isUnstarted } from './live-records.ts'
 import type { LiveEvent } from './live-types.ts'
 
 type Event = LiveEvent<unknown>
@@ -88,7 +87,7 @@ export class LiveFollower implements Addressee {
     this.#signal.throwIfAborted()
     while (this.#mustRead) await this.#readHead()
     this.#hasNews = false
-    const head = this.#head && recordIn<Head>(this.#head)
+    const head = this.#head && headIn(this.#head)
     if (head === undefined || head.id === this.#expiredId)
       return this.#cursor === undefined ? [] : [{ type: 'end', id: endId, error: 'expired' }]
     if (this.#cursor === undefined && isUnstarted(head)) return []

@@ -14,8 +14,10 @@ import { allChunks, pageWrites } from './live-pages.ts'
 import type { LiveParts } from './live-parts.ts'
 import {
   belongsTo,
+  chunksField,
   expired,
   type Head,
+  headIn,
   type Index,
   indexKey,
   onlyGrew,
@@ -87,7 +89,7 @@ export class LiveOpening {
   /** `undefined` if the head has changed. */
   async #follow(stored: KeyValue | undefined): Promise<Opened | undefined> {
     const [{ key, owner, part }, token] = [this.#attempt, this.#token]
-    const former = stored && recordIn<Head>(stored)
+    const former = stored && headIn(stored)
     // An erasure fails the running attempt, whose retry would write the same data again.
     if (former?.erasedMs !== undefined && (this.#origin?.startedMs ?? 0) < former.erasedMs)
       throw refusal(
@@ -113,7 +115,9 @@ export class LiveOpening {
         field: 'append',
         limit: maxParts,
       })
-    const then: Operation[] = [{ op: 'put', key, value: withChunks(head, tail), lease }]
+    const then: Operation[] = [
+      { op: 'put', key, value: withChunks(head, chunksField(this.#parts.world, tail)), lease },
+    ]
     if (part ?? former) then.push(putJson(indexKey(id), index, lease))
     const compare = owner.fence === undefined ? [] : [fenceCompare(owner.fence)]
     if (former === undefined || id === former.id) compare.push(writtenAt(key, stored?.modRevision ?? 0))
@@ -128,7 +132,7 @@ export class LiveOpening {
   /** Keeps every part, except an unfinished one, those of this work's earlier attempts, and those that a restart repeats. */
   async #keptOf(stored: KeyValue, { name, run }: Pick<Part, 'name' | 'run'>): Promise<Base> {
     const [{ store, reads }, signal] = [this.#parts, this.#signal]
-    const former = recordIn<Head>(stored)
+    const former = headIn(stored)
     const [found] = await reads.read([indexKey(former.id)])
     const index: Index = found ? recordIn(found) : { parts: [] }
     const last = index.parts.at(-1)
@@ -162,10 +166,10 @@ export class LiveOpening {
   async #copy(texts: readonly string[], index: Index, stored: KeyValue | undefined): Promise<Base> {
     const [{ store, world }, signal] = [this.#parts, this.#signal]
     const id = randomId(world)
-    const { lease, ttlMs } = await (stored && recordIn<Head>(stored).isHeld
+    const { lease, ttlMs } = await (stored && headIn(stored).isHeld
       ? store.keepLeaseAlive(stored.lease, { signal })
       : store.grantLease({ ttlMs: this.#attempt.retentionMs }, { signal }))
-    for (const page of pageWrites(id, 0, texts, lease)) await store.txn({ then: [page] }, { signal })
+    for (const page of pageWrites(world, id, 0, texts, lease)) await store.txn({ then: [page] }, { signal })
     const bytes = texts.reduce((sum, text) => sum + Buffer.byteLength(text), 0)
     return { id, start: texts.length, tail: [], bytes, index, lease, ttlMs }
   }

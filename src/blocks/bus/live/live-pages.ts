@@ -4,8 +4,9 @@ import { sortable } from '../../../core/block/expiry.ts'
 import { putJson, recordIn } from '../../../core/block/key-operations.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
 import type { CallOptions, Operation, Store } from '../../../core/contracts/store.ts'
+import type { World } from '../../../core/contracts/world.ts'
 import { inChunks } from '../../../core/messages/in-chunks.ts'
-import { type Head, type Page, pageKey, piecesRange, withChunks } from './live-records.ts'
+import { chunksField, type Head, pageIn, pageKey, piecesRange, withChunks } from './live-records.ts'
 
 /** A larger chunk is stored in pieces. */
 export const maxInlineBytes = 128 * 1024
@@ -14,6 +15,7 @@ const pagesPerRead = 16
 
 /** Stores chunks, given as JSON, from position `start`. Each operation may fill a transaction. */
 export function* pageWrites(
+  world: World,
   id: string,
   start: number,
   texts: readonly string[],
@@ -22,7 +24,12 @@ export function* pageWrites(
   for (const some of inChunks(texts, Buffer.byteLength, { bytesMax: maxInlineBytes })) {
     const [text = ''] = some
     if (Buffer.byteLength(text) <= maxInlineBytes)
-      yield { op: 'put', key: pageKey(id, start + some.length), value: withChunks({ start }, some), lease }
+      yield {
+        op: 'put',
+        key: pageKey(id, start + some.length),
+        value: withChunks({ start }, chunksField(world, some)),
+        lease,
+      }
     else
       for (let at = 0; at < text.length; at += pieceChars)
         yield putJson(piecesRange(id, start).key + sortable(at), text.slice(at, at + pieceChars), lease)
@@ -40,7 +47,7 @@ export async function olderChunks(
   const range = { key: pageKey(head.id, position + 1), end: pageKey(head.id, head.start + 1) }
   const chunks: unknown[] = []
   for (const kv of (await store.range({ ...range, limit: pagesPerRead, skipCount: true }, options)).kvs) {
-    const page = recordIn<Page>(kv)
+    const page = pageIn(kv)
     const skipped = position + chunks.length - page.start
     if (skipped < 0) break
     for (const chunk of page.chunks.slice(skipped)) chunks.push(chunk)

@@ -7,15 +7,19 @@
  *     pages/ID/index  the parts that were appended, and the id that this one replaced
  *
  * An attempt that only appends keeps the id and the lease. Every small chunk passes through the head, so a follower that keeps up reads no pages.
+ * A head or page has either `chunks` or, from the setting 0.7 on, `groups`: see `joined-chunks.ts`.
  */
 import { bytesFromText, type KeySpan, prefixRange } from '../../../core/base/bytes.ts'
 import { sortable } from '../../../core/block/expiry.ts'
+import { recordIn } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
+import { keeps } from '../../../core/contracts/compatibility.ts'
 import { type AlthingError, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
-import type { Compare } from '../../../core/contracts/store.ts'
+import type { Compare, KeyValue, Operation } from '../../../core/contracts/store.ts'
 import { valueJson } from '../../../core/contracts/values.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { livePagesPrefix } from '../bus-keys.ts'
+import { type ChunkGroup, chunksOfGroups, joinedChunks } from './joined-chunks.ts'
 import type { LiveSnapshot } from './live-types.ts'
 
 export interface Page {
@@ -97,9 +101,29 @@ export function indexKey(id: string): string {
   return `${livePagesPrefix}${id}/index`
 }
 
-/** Encodes a head or a page from chunks that are already JSON. */
-export function withChunks(record: Omit<Head | Page, 'chunks'>, chunks: readonly string[]): Uint8Array {
-  return bytesFromText(`${JSON.stringify(record).slice(0, -1)},"chunks":[${chunks.join(',')}]}`)
+/** The field of a head or page that holds these chunks, which are already JSON. */
+export function chunksField(world: World, chunks: readonly string[]): string {
+  const groups = keeps(world, 'joined-deltas') ? undefined : joinedChunks(chunks)
+  return groups === undefined ? `"chunks":[${chunks.join(',')}]` : `"groups":[${groups}]`
+}
+
+export function withChunks(record: Omit<Head | Page, 'chunks'>, field: string): Uint8Array {
+  return bytesFromText(`${JSON.stringify(record).slice(0, -1)},${field}}`)
+}
+
+export function putHead(world: World, key: string, { chunks, ...head }: Head, lease: number): Operation {
+  return { op: 'put', key, value: withChunks(head, chunksField(world, chunks.map(textOf))), lease }
+}
+
+export function pageIn(kv: KeyValue): Page {
+  const stored = recordIn<Page & { readonly groups?: readonly ChunkGroup[] }>(kv)
+  if (stored.groups === undefined) return stored
+  const { groups, ...page } = stored
+  return { ...page, chunks: chunksOfGroups(groups) }
+}
+
+export function headIn(kv: KeyValue): Head {
+  return pageIn(kv) as Head
 }
 
 /** Holds however often the attempt has written, so a fast stale writer cannot starve its successor. */

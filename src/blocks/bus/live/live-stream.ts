@@ -26,9 +26,11 @@ import {
   endId,
   eventId,
   type Head,
+  headIn,
   type Index,
   indexKey,
   isUnstarted,
+  putHead,
 } from './live-records.ts'
 import { sendSse, sendToSocket, sseResponse } from './live-transports.ts'
 import type {
@@ -143,7 +145,7 @@ export class LiveStream<Chunk = string> {
     closing.throwIfAborted()
     const [stored] = await readKeys(store, [key], options)
     if (stored === undefined) return
-    const { id: former, attempt, token, run, isHeld } = recordIn<Head>(stored)
+    const { id: former, attempt, token, run, isHeld } = headIn(stored)
     const isLong = isHeld !== undefined || run?.isKept
     const { lease } = isLong ? await store.grantLease({ ttlMs: this.#retentionMs }, options) : stored
     const id = randomId(world)
@@ -163,7 +165,7 @@ export class LiveStream<Chunk = string> {
     closing.throwIfAborted()
     const [stored] = await readKeys(store, [this.#key], options)
     if (stored === undefined) return undefined
-    const head = recordIn<Head>(stored)
+    const head = headIn(stored)
     if (isUnstarted(head)) return undefined
     const chunks = (await allChunks(store, head, options)) as Chunk[] | undefined
     if (chunks === undefined) return undefined
@@ -251,7 +253,7 @@ export class LiveStream<Chunk = string> {
     closing.throwIfAborted()
     let [stored] = await readKeys(store, [this.#key], call)
     for (;;) {
-      const former = stored ? recordIn<Head>(stored) : emptyHead(this.#parts.world)
+      const former = stored ? headIn(stored) : emptyHead(this.#parts.world)
       const head = await change(former)
       if (head === undefined) return false
       const { lease } = stored ?? (await store.grantLease({ ttlMs: this.#retentionMs }, call))
@@ -259,7 +261,7 @@ export class LiveStream<Chunk = string> {
         head.id === former.id ? [] : [putJson(indexKey(head.id), { former: former.id, parts: [] }, lease)]
       const request = {
         compare: [writtenAt(this.#key, stored?.modRevision ?? 0)],
-        then: [putJson(this.#key, head, lease), ...link],
+        then: [putHead(this.#parts.world, this.#key, head, lease), ...link],
         else: [{ op: 'range', key: this.#key } as const],
       }
       const [reply] = (await writeTxn(store, request, { ...call, fence })).replies

@@ -3,7 +3,7 @@ import { detached } from '../../../core/base/async-context.ts'
 import type { Addressee } from '../../../core/block/addressed-watch.ts'
 import { fenceCompare } from '../../../core/block/fencing.ts'
 import { insist } from '../../../core/block/insist.ts'
-import { recordIn, writtenAt } from '../../../core/block/key-operations.ts'
+import { writtenAt } from '../../../core/block/key-operations.ts'
 import { type StepLife, stepLife } from '../../../core/block/step-origin.ts'
 import { withTurn } from '../../../core/block/with-turn.ts'
 import { keeps } from '../../../core/contracts/compatibility.ts'
@@ -21,7 +21,7 @@ import type { Timer } from '../../../core/contracts/world.ts'
 import { type Attempt, LiveOpening } from './live-opening.ts'
 import { maxInlineBytes, pageWrites } from './live-pages.ts'
 import type { LiveParts } from './live-parts.ts'
-import { expired, type Head, pageKey, superseded, withChunks } from './live-records.ts'
+import { chunksField, expired, type Head, headIn, pageKey, superseded, withChunks } from './live-records.ts'
 import type { LiveOutput } from './live-types.ts'
 
 const maxChunkBytes = 2 * 1024 * 1024
@@ -50,6 +50,8 @@ export class LiveWriter {
   #tail: string[] = []
   readonly #pending: string[] = []
   #tailBytes = 0
+  /** The tail as it was last stored. */
+  #tailField = ''
   #totalBytes = 0
   #pageBytes = pageBytes.first
   #wantedState: Head['state'] = 'open'
@@ -108,6 +110,7 @@ export class LiveWriter {
     this.#lease = opened.lease
     this.#tail = opened.tail
     this.#tailBytes = Buffer.byteLength(opened.tail.join())
+    this.#tailField = chunksField(this.#parts.world, opened.tail)
     this.#totalBytes = opened.bytes
     // The size that pages have reached after so many bytes.
     this.#pageBytes = Math.sqrt(pageBytes.first ** 2 + 2 * pageBytes.growth * opened.bytes)
@@ -153,7 +156,8 @@ export class LiveWriter {
     this.#hasReturned = true
     if (this.#head.state === 'open') this.#wantedState = state
     this.#startSaving()
-    await Promise.all([this.#saving, detached(() => this.#renew())])
+    // The retention of a held stream starts when its run ends.
+    await Promise.all([this.#saving, this.#head.isHeld || detached(() => this.#renew())])
   }
 
   #unlessAborted<T>(promise: Promise<T>): Promise<T> {
@@ -206,7 +210,7 @@ export class LiveWriter {
     try {
       const [stored] = await insist(world, this.#stopped.signal, () => reads.read([this.#key]))
       if (this.#saving !== undefined || this.#revision !== revision || this.#hasReturned) return
-      if (stored !== undefined && this.#isExpectedEnd(recordIn(stored))) return
+      if (stored !== undefined && this.#isExpectedEnd(headIn(stored))) return
       if (stored?.modRevision !== revision) this.#stop(stored === undefined ? expired() : superseded())
     } catch (error) {
       this.#stop(error)
@@ -219,12 +223,16 @@ export class LiveWriter {
     signal.throwIfAborted()
     const key = this.#key
     const isLarge = Buffer.byteLength(this.#pending[0] ?? '') > maxInlineBytes
-    const page = this.#tailBytes >= (isLarge ? 1 : this.#pageBytes) ? [this.#sealPage()] : []
+    const isFull =
+      this.#tailBytes >= (isLarge ? 1 : maxInlineBytes) ||
+      Buffer.byteLength(this.#tailField) >= this.#pageBytes
+    const page = isFull ? [this.#sealPage()] : []
     if (isLarge) await this.#saveLargeChunk()
     this.#fillTail()
     if (this.#pending.length === 0 && this.#hasReturned)
       this.#head = { ...this.#head, state: this.#wantedState, writer: undefined, bytes: this.#totalBytes }
-    const value = withChunks(this.#head, this.#tail)
+    this.#tailField = chunksField(world, this.#tail)
+    const value = withChunks(this.#head, this.#tailField)
     const compare = [writtenAt(key, this.#revision), ...(this.#head.state === 'ended' ? this.#fence() : [])]
     const then: Operation[] = [{ op: 'put', key, value, lease: this.#lease }, ...page]
     this.#revision = await insist(world, signal, async () => {
@@ -242,14 +250,14 @@ export class LiveWriter {
     const { world, writes } = this.#parts
     const { id, start } = this.#head
     const compare = [writtenAt(this.#key, this.#revision)]
-    for (const piece of pageWrites(id, start, this.#pending.splice(0, 1), this.#lease))
+    for (const piece of pageWrites(world, id, start, this.#pending.splice(0, 1), this.#lease))
       await insist(world, this.#stopped.signal, () => writes.write({ compare, then: [piece] }))
     this.#head = { ...this.#head, start: start + 1 }
   }
 
   #sealPage(): Operation {
     const { id, start } = this.#head
-    const value = withChunks({ start }, this.#tail)
+    const value = withChunks({ start }, this.#tailField)
     this.#head = { ...this.#head, start: start + this.#tail.length }
     this.#tail = []
     this.#tailBytes = 0

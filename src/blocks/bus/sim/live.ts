@@ -34,7 +34,9 @@ class LiveWorkload extends Workload {
   }
 
   async use(user: User): Promise<void> {
-    await repeatedly(user, new BusService(user), async (bus) => {
+    // Processes with and without groups of deltas share the streams, as while a new setting is deployed.
+    const world = { ...user.world, compatibility: user.random.chance(0.7) ? '0.7' : '0.6' } as const
+    await repeatedly(user, new BusService({ ...user, world }), async (bus) => {
       if (user.random.chance(0.7)) this.#streams += 1
       const name = `s${this.#streams}`
       if (this.#browsers.size < 20) this.#browsers.add({ name, shown: [] })
@@ -81,12 +83,13 @@ class LiveWorkload extends Workload {
 
   /** Steps in order, some of them repeated. The stream must end with the last attempt of each. */
   async #append(user: User, bus: BusService): Promise<void> {
-    const live = bus.live(`parts${++this.#tokens}`, { retention })
+    const live = bus.live<{ delta: string }>(`parts${++this.#tokens}`, { retention })
     const wanted = new Map<string, string>()
     try {
       for (let attempt = 1; attempt <= 4; attempt++) {
         const [append, text] = [user.random.pick(['a', 'b', 'c']), `${attempt}`.repeat(400)]
-        await live.produce({}, ({ write }) => write(text), { append })
+        const deltas = [0, 100, 200, 300].map((at) => ({ delta: text.slice(at, at + 100) }))
+        await live.produce({}, ({ write }) => deltas.forEach(write), { append })
         wanted.delete(append)
         wanted.set(append, text)
       }
@@ -96,7 +99,10 @@ class LiveWorkload extends Workload {
       else if (!isAlthingError(error, 'lost')) throw error
     }
     const found = await insisted(user, () => live.read())
-    if (found?.attempt === 4 && found.chunks.join() !== [...wanted.values()].join())
+    if (
+      found?.attempt === 4 &&
+      found.chunks.map(({ delta }) => delta).join('') !== [...wanted.values()].join('')
+    )
       user.observations.violated('live-rules', `${live.name} has lost or repeated a part`)
   }
 

@@ -1,0 +1,45 @@
+// A model's deltas differ only in their last field. Stored in groups, they take about a quarter of the space, and still read as they were written:
+//
+//     {"type":"text-delta","delta":"a"},{"type":"text-delta","delta":"b"}    becomes    [{"type":"text-delta","delta":"a"},"b"]
+
+/** A chunk, and the last field of each chunk that follows it. */
+export type ChunkGroup = readonly [first: unknown, ...texts: string[]]
+
+/** The chunks of a group must share no object, and a tab marks a type that plain JSON lacks. */
+const flatStart = /^\{[^{[\t]*":$/
+
+/** Takes and returns JSON, without the list's brackets. `undefined` if groups would be no shorter. */
+export function joinedChunks(chunks: readonly string[]): string | undefined {
+  let [json, start, saved] = ['', '', 0]
+  for (const chunk of chunks) {
+    const at = lastTextAt(chunk)
+    if (at === start.length && chunk.startsWith(start)) {
+      json += `,${chunk.slice(at, -1)}`
+      saved += at + 1
+      continue
+    }
+    json += `${json === '' ? '' : '],'}[${chunk}`
+    saved -= 2
+    start = at > 0 && flatStart.test(chunk.slice(0, at)) ? chunk.slice(0, at) : ''
+  }
+  return saved > 0 ? `${json}]` : undefined
+}
+
+export function chunksOfGroups(groups: readonly ChunkGroup[]): unknown[] {
+  const chunks: unknown[] = []
+  for (const [first, ...texts] of groups) {
+    chunks.push(first)
+    const field = texts.length === 0 ? '' : (Object.keys(first as object).at(-1) as string)
+    for (const text of texts) chunks.push({ ...(first as object), [field]: text })
+  }
+  return chunks
+}
+
+/** Where the string begins that ends this object, or -1. Each quote inside it follows a backslash. */
+function lastTextAt(chunk: string): number {
+  if (!chunk.endsWith('"}')) return -1
+  let at = chunk.length - 2
+  do at = chunk.lastIndexOf('"', at - 1)
+  while (chunk[at - 1] === '\\')
+  return at
+}
