@@ -249,7 +249,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: '{{ $value }} workflows or transactions of {{ $labels.name }} are parked: they have stopped after an error, and wait for an operator'
-          description: 'Run althing tx list to see the errors. Fix the cause, then resume each one with althing tx retry.'
+          description: 'Run althing workflows list to see the errors. Fix the cause, then resume each one with althing workflows retry.'
           runbook_url: 'docs/operations/runbook.md#althingtransactionsparked'
       - alert: AlthingTransactionsFailing
         expr: max by (cluster, name) (althing_transactions{state="failing"}) > 0
@@ -257,7 +257,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: 'Steps of the workflow or transaction {{ $labels.name }} have been failing for ten minutes'
-          description: 'Run althing tx list to see the errors. Until a transaction ends, the databases and services that take part in it may keep holding locks.'
+          description: 'Run althing workflows list to see the errors. Until a transaction ends, the databases and services that take part in it may keep holding locks.'
           runbook_url: 'docs/operations/runbook.md#althingtransactionsfailing'
       - alert: AlthingJobsWait
         expr: max by (cluster, queue) (time() - althing_queue_due_timestamp_seconds) > 900

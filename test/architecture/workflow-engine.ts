@@ -22,6 +22,7 @@ const folders = [
   'adapters/postgres',
   'adapters',
   'api',
+  'operations',
   'server',
   'cli',
   '',

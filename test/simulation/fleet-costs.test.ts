@@ -24,6 +24,7 @@ const uncounted: Record<string, string> = {
   sessions: 'its operations come over WebSockets',
   shards: 'its servers are measured in its own simulation',
   telemetry: 'only sends reports',
+  transactions: 'its commit protocols run as workflows',
 }
 
 /** The warm-up gives each process its first call, which may open a lease or read a list. */

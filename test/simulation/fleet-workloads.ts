@@ -150,13 +150,13 @@ export const workloads: Record<string, Workload> = {
     each(topic.consume('billing'), arrived)
     return (key) => topic.publish(note, { key })
   },
-  'transactions: run a workflow': ({ althing, arrived }) => {
+  'workflows: run a workflow': ({ althing, arrived }) => {
     const orders = althing.workflows.saga('order', async (saga) => {
       for (const name of ['reserve', 'charge', 'ship']) await saga.step(name, () => name)
     })
     return () => orders.run(1).then(arrived)
   },
-  'transactions: signal a workflow, while all await another': async ({ althing, arrived }) => {
+  'workflows: signal a workflow, while all await another': async ({ althing, arrived }) => {
     const reviews = althing.workflows.saga('review', (saga) => saga.waitFor('approved'))
     void reviews.result((await reviews.start(1)).id)
     return async (id) => {

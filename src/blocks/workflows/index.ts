@@ -10,6 +10,7 @@ export type {
   WorkflowContext,
   StepContext,
   StepOptions,
+  WorkflowStepOptions,
   WorkflowToken,
   WorkflowTokenOptions,
   TransactionOptions,

@@ -2,7 +2,7 @@ import { describe, expect, test, vi } from 'vitest'
 import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import type { Compatibility } from '../../core/contracts/world.ts'
 import { replayWorkflow } from '../../testing/workflows/index.ts'
-import { actionsText } from '../transactions/format-transactions.ts'
+import { actionsText } from './operations/format-runs.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'
 

@@ -327,7 +327,7 @@ export const readyRules: readonly AlertRule[] = [
     summary:
       '{value} workflows or transactions of {name} are parked: they have stopped after an error, and wait for an operator',
     advice:
-      'Run althing tx list to see the errors. Fix the cause, then resume each one with althing tx retry.',
+      'Run althing workflows list to see the errors. Fix the cause, then resume each one with althing workflows retry.',
   },
   {
     name: 'AlthingTransactionsFailing',
@@ -338,7 +338,7 @@ export const readyRules: readonly AlertRule[] = [
     for: '10m',
     summary: 'Steps of the workflow or transaction {name} have been failing for ten minutes',
     advice:
-      'Run althing tx list to see the errors. Until a transaction ends, the databases and services that take part in it may keep holding locks.',
+      'Run althing workflows list to see the errors. Until a transaction ends, the databases and services that take part in it may keep holding locks.',
   },
   {
     name: 'AlthingJobsWait',

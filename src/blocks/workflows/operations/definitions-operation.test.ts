@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import type { Desk } from '../../core/block/operation.ts'
-import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
-import { reject } from '../../core/retries/retry-errors.ts'
-import { QueueService } from '../queues/queue-service.ts'
-import { operations } from './transaction-operations.ts'
-import { TransactionService } from './transaction-service.ts'
+import type { Desk } from '../../../core/block/operation.ts'
+import { type App, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
+import { reject } from '../../../core/retries/retry-errors.ts'
+import { QueueService } from '../../queues/queue-service.ts'
+import { operations } from './workflow-operations.ts'
+import { TransactionService } from '../../transactions/transaction-service.ts'
 
 async function definitionsOf(app: App) {
   await sleep(app.world, 1_000)

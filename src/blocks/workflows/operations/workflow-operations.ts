@@ -1,11 +1,11 @@
 import { z } from 'zod'
-import { errorText } from '../../core/base/error-text.ts'
-import { textLines } from '../../core/base/text-lines.ts'
-import { invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
-import type { CallOptions } from '../../core/contracts/store.ts'
-import { inChunks } from '../../core/messages/in-chunks.ts'
-import { guarantees } from '../../core/block/guarantees.ts'
-import { type Describes, type Fields, operationsOn } from '../../core/block/operation.ts'
+import { errorText } from '../../../core/base/error-text.ts'
+import { textLines } from '../../../core/base/text-lines.ts'
+import { invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import type { CallOptions } from '../../../core/contracts/store.ts'
+import { inChunks } from '../../../core/messages/in-chunks.ts'
+import { guarantees } from '../../../core/block/guarantees.ts'
+import { type Describes, type Fields, operationsOn } from '../../../core/block/operation.ts'
 import {
   quickField,
   durationField,
@@ -14,7 +14,7 @@ import {
   text,
   whole,
   wholeFrom,
-} from '../../core/block/operation-fields.ts'
+} from '../../../core/block/operation-fields.ts'
 import {
   actionsText,
   formatHistory,
@@ -25,30 +25,23 @@ import {
   moreText,
   shownBy,
   stateText,
-} from './format-transactions.ts'
-import type { Workflow } from '../workflows/api/workflow.ts'
-import {
-  pathOf,
-  type ResumeChoices,
-  runStates,
-  stepKinds,
-  unresolvedReasons,
-} from '../workflows/model/run-record.ts'
-import { runActions, type WorkflowStatus, stepStates } from '../workflows/model/workflow-status.ts'
-import type { WorkflowHistory } from '../workflows/api/workflow-history.ts'
-import { listDefinitions } from '../workflows/api/workflow-definitions.ts'
+} from './format-runs.ts'
+import type { Workflow } from '../api/workflow.ts'
+import { pathOf, type ResumeChoices, runStates, stepKinds, unresolvedReasons } from '../model/run-record.ts'
+import { runActions, type WorkflowStatus, stepStates } from '../model/workflow-status.ts'
+import type { WorkflowHistory } from '../api/workflow-history.ts'
+import { listDefinitions } from '../api/workflow-definitions.ts'
 import { definitionsOperation, kindField } from './definitions-operation.ts'
-import { TransactionService } from './transaction-service.ts'
-import type { RerunPlan } from '../workflows/repair/rerun.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
-import { didYouMean, noSuchName } from '../../core/contracts/no-such-name.ts'
-import { wasCancelled, wasRefused } from '../workflows/repair/late-requests.ts'
-import { hasFailedParent } from '../workflows/repair/resume.ts'
-import { statusesOf } from '../workflows/api/workflow-search.ts'
-import { engine } from '../workflows/api/workflow-service.ts'
-import { searchStates } from '../workflows/model/run-states.ts'
-import { maxTags } from '../workflows/model/run-tags.ts'
-import type { RunStore } from '../workflows/storage/run-store.ts'
+import type { RerunPlan } from '../repair/rerun.ts'
+import { keeps } from '../../../core/contracts/compatibility.ts'
+import { didYouMean, noSuchName } from '../../../core/contracts/no-such-name.ts'
+import { wasCancelled, wasRefused } from '../repair/late-requests.ts'
+import { hasFailedParent } from '../repair/resume.ts'
+import { statusesOf } from '../api/workflow-search.ts'
+import { engine, WorkflowService } from '../api/workflow-service.ts'
+import { searchStates } from '../model/run-states.ts'
+import { maxTags } from '../model/run-tags.ts'
+import type { RunStore } from '../storage/run-store.ts'
 
 export const about = 'find, inspect and repair workflows and transactions'
 export const alias = 'workflows'
@@ -226,9 +219,14 @@ const actsAtOnce = 16
 const refusedNote =
   "Runs that the workflow's code rejected are left out. To resume them, filter by their error."
 
-// Those who drive the workflows decide whether the engine is good enough.
+/** Those who drive the workflows decide whether the engine is good enough. */
+class OperatorService extends WorkflowService {}
+
 const { read, change } = operationsOn(({ store, world }) => {
-  const workflows = new TransactionService({ store, world, accept: guarantees })
+  const workflows = new OperatorService(
+    { recipe: 'transactions', needs: [] },
+    { store, world, accept: guarantees },
+  )
   return { world, workflows, runs: workflows[engine].parts.runs }
 })
 

@@ -1,12 +1,12 @@
-import { exactJson } from '../../core/base/exact-json.ts'
-import { formatDurationMs } from '../../core/base/duration.ts'
-import { formatTable } from '../../core/base/format-table.ts'
-import { formatTime } from '../../core/base/format-time.ts'
-import { textLines } from '../../core/base/text-lines.ts'
-import type { WorkflowStatus } from '../workflows/model/workflow-status.ts'
-import type { Unfinished, WorkflowPage } from '../workflows/api/workflow-search.ts'
-import type { WorkflowHistory } from '../workflows/api/workflow-history.ts'
-import type { RerunPlan } from '../workflows/repair/rerun.ts'
+import { exactJson } from '../../../core/base/exact-json.ts'
+import { formatDurationMs } from '../../../core/base/duration.ts'
+import { formatTable } from '../../../core/base/format-table.ts'
+import { formatTime } from '../../../core/base/format-time.ts'
+import { textLines } from '../../../core/base/text-lines.ts'
+import type { WorkflowStatus } from '../model/workflow-status.ts'
+import type { Unfinished, WorkflowPage } from '../api/workflow-search.ts'
+import type { WorkflowHistory } from '../api/workflow-history.ts'
+import type { RerunPlan } from '../repair/rerun.ts'
 
 const valueCharsMax = 60
 

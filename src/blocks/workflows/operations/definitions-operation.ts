@@ -1,10 +1,10 @@
 import { z } from 'zod'
-import { formatTable } from '../../core/base/format-table.ts'
-import { whole } from '../../core/block/operation-fields.ts'
-import type { Describes } from '../../core/block/operation.ts'
-import type { DefinitionSummary } from '../workflows/api/workflow-definitions.ts'
-import { shownKinds, type WorkflowStatus } from '../workflows/model/workflow-status.ts'
-import { countedStates } from '../workflows/storage/run-search.ts'
+import { formatTable } from '../../../core/base/format-table.ts'
+import { whole } from '../../../core/block/operation-fields.ts'
+import type { Describes } from '../../../core/block/operation.ts'
+import type { DefinitionSummary } from '../api/workflow-definitions.ts'
+import { shownKinds, type WorkflowStatus } from '../model/workflow-status.ts'
+import { countedStates } from '../storage/run-search.ts'
 
 export const kindField = z.enum(shownKinds) as z.ZodType<WorkflowStatus['kind']>
 

@@ -2,12 +2,12 @@ import { byField } from '../../../core/metrics/metric-table.ts'
 import { blockMetrics, type Scrape } from '../../../server/metrics/block-metrics.ts'
 import { type Finding, ok, stuck, stuckFinding, warning } from '../../../server/diagnosis/finding.ts'
 import { counted } from '../../../core/base/counted.ts'
-import { type LeftRun, leftRuns } from '../../workflows/engine/left-runs.ts'
-import { countFailed } from '../../workflows/repair/late-requests.ts'
-import { KeySearch } from '../../workflows/adapters/keys/key-search.ts'
-import { LeveledSearch } from '../../workflows/adapters/leveled/leveled-search.ts'
-import { withRunLevel } from '../../workflows/adapters/leveled/run-level.ts'
-import type { RunSearch } from '../../workflows/storage/run-search.ts'
+import { type LeftRun, leftRuns } from '../engine/left-runs.ts'
+import { countFailed } from '../repair/late-requests.ts'
+import { KeySearch } from '../adapters/keys/key-search.ts'
+import { LeveledSearch } from '../adapters/leveled/leveled-search.ts'
+import { withRunLevel } from '../adapters/leveled/run-level.ts'
+import type { RunSearch } from '../storage/run-search.ts'
 import { StuckRuns } from './stuck-runs.ts'
 
 function withSearch<T>(scrape: Scrape, use: (search: RunSearch) => Promise<T>): Promise<T> {
@@ -22,7 +22,9 @@ async function examine(search: RunSearch, scrape: Scrape): Promise<Finding[]> {
     ...(await new StuckRuns(search, scrape).find(withParked.map(({ name }) => name))).map(stuckFinding),
     ...(await leftRuns(search, world.clock.wallMs(), { timeoutMs })).map(leftFinding),
     ...withParked.map(({ name, parked }) =>
-      stuck('parked-workflows', name, `'${name}' has ${counted(parked, 'parked workflow')}`, ['tx list']),
+      stuck('parked-workflows', name, `'${name}' has ${counted(parked, 'parked workflow')}`, [
+        'workflows list',
+      ]),
     ),
     ...[...(await countFailed(search, { timeoutMs }))].map(([name, { exhausted, rejected }]) =>
       // Declined cards and the like are part of a healthy application.

@@ -1,9 +1,10 @@
 import type { BlockData } from '../../core/contracts/block-data.ts'
 import { recordIn } from '../../core/block/key-operations.ts'
-import { movedRun } from '../workflows/adapters/keys/move-run.ts'
+import { movedRun } from './adapters/keys/move-run.ts'
 import { formatLevelKey } from '../../core/contracts/format-level.ts'
 
-export const transactionInventory: BlockData = {
+/** Commit protocols, idempotency keys and outboxes store their keys under the same prefix. */
+export const workflowInventory: BlockData = {
   toFree: 'run their services, or althing workflows cancel or terminate NAME ID; ended ones go after keepFor',
   keys: [
     { prefix: formatLevelKey, lifetime: 'local', decode: recordIn },

@@ -2,11 +2,11 @@ import { commandLine, type StuckWork, stuckAfterMs } from '../../../core/block/s
 import { prefixRange } from '../../../core/base/bytes.ts'
 import type { Scrape } from '../../../server/metrics/block-metrics.ts'
 import { QueueKeys } from '../../queues/queue-keys.ts'
-import { placeOf, queuedJob, queueOf, type RunRecord } from '../../workflows/model/run-record.ts'
-import { isInState, type SearchState } from '../../workflows/model/run-states.ts'
-import { holdsTurn } from '../../workflows/engine/turns.ts'
-import { inRounds } from '../../workflows/adapters/keys/in-rounds.ts'
-import type { FoundRun, RunQuery, RunSearch } from '../../workflows/storage/run-search.ts'
+import { placeOf, queuedJob, queueOf, type RunRecord } from '../model/run-record.ts'
+import { isInState, type SearchState } from '../model/run-states.ts'
+import { holdsTurn } from '../engine/turns.ts'
+import { inRounds } from '../adapters/keys/in-rounds.ts'
+import type { FoundRun, RunQuery, RunSearch } from '../storage/run-search.ts'
 
 /** Of each name. */
 const maxParked = 10
