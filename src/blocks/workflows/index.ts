@@ -20,7 +20,7 @@ export type {
 export type { WorkflowOptions } from './engine/workflow-options.ts'
 export type { TypedWorkflowContext, TypedWorkflow, WorkflowSchemas } from './api/typed-signals.ts'
 export type { Workflow, RepeatedStartOptions, ResumeOptions, SignalOptions } from './api/workflow.ts'
-export type { StartOptions } from './commits/start-options.ts'
+export type { StartOptions, StartResult } from './commits/start-options.ts'
 export type { SignalOutcome } from './engine/signals.ts'
 export type { TokenOutcome } from './engine/tokens.ts'
 export type { StepTry, UnresolvedEffect } from './model/run-record.ts'

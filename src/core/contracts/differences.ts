@@ -802,6 +802,35 @@ export const differences = {
     after:
       "A live stream stores a model's deltas in groups, in about a quarter of the space. Release 0.6 cannot read them.",
   },
+  'workflow-trouble': {
+    since: '0.7',
+    blocks: ['workflows'],
+    before: 'A step fails after 10 attempts by default. A `TypeError` before the first step fails the run.',
+    after:
+      'A step that sets no limit is retried until it succeeds, while its run shows as parked. A bug before the first step parks the run too.',
+  },
+  'kept-failures': {
+    since: '0.7',
+    blocks: ['workflows'],
+    before:
+      'A failed run is kept for 7 days by default. A failed step is logged as an error, even if it is caught.',
+    after:
+      'A failed or unresolved run is kept for 90 days by default. A failed step is logged as an error only if it ends the run.',
+  },
+  'current-definition': {
+    since: '0.7',
+    blocks: ['workflows'],
+    before: 'A run keeps the `keepFor` that its definition had when it began.',
+    after: "A run follows its definition's current `keepFor`, unless its start gave one.",
+  },
+  'run-periods': {
+    since: '0.7',
+    blocks: ['workflows'],
+    before:
+      '`continueAsNew` deletes the history, and draws new keys. A repeated `start` returns only `isNew: false`.',
+    after:
+      "`continueAsNew` keeps the history for `keepFor`, and the next run's keys survive a restore. A repeated `start` also returns `existing`.",
+  },
 } as const satisfies Record<string, DifferenceRow>
 
 export type Difference = keyof typeof differences

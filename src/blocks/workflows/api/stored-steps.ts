@@ -56,20 +56,31 @@ interface StoredSteps {
   ): Promise<StepResult<Result>>
 }
 
+/** The input of `continueAsNew`. */
+type NextInput<Setting, Input> = '0.6' extends Setting ? unknown : NoInfer<Input>
+
 /** `althing.workflows` under `compatibility: '0.6'`: the type of a step's result shows what storing it loses. */
-export interface StoredWorkflows {
+export interface StoredWorkflows<Setting = '0.6'> {
   /** Defines a durable workflow whose input is validated by `schema`, and takes its types from there and from `signals`. */
   open<Schema extends StandardSchema, Result = unknown, Signals extends NamedSchemas | undefined = undefined>(
     name: string,
     body:
-      | ((workflow: StoredSteps & ContextWith<Signals>, input: SchemaOutput<Schema>) => Promise<Result>)
+      | ((
+          workflow: StoredSteps & ContextWith<Signals, NextInput<Setting, SchemaOutput<Schema>>>,
+          input: SchemaOutput<Schema>,
+        ) => Promise<Result>)
       | undefined,
     options: WorkflowOptions & { readonly schema: Schema; readonly signals?: Signals },
   ): WorkflowWith<SchemaInput<Schema>, Result, Signals>
   /** Defines a durable workflow whose signals are validated by `signals`, and take their types from there. */
   open<Signals extends NamedSchemas, Input = unknown, Result = unknown>(
     name: string,
-    body: ((workflow: StoredSteps & ContextWith<Signals>, input: Input) => Promise<Result>) | undefined,
+    body:
+      | ((
+          workflow: StoredSteps & ContextWith<Signals, NextInput<Setting, Input>>,
+          input: Input,
+        ) => Promise<Result>)
+      | undefined,
     options: WorkflowOptions & { readonly signals: Signals },
   ): WorkflowWith<Input, Result, Signals>
   /**
@@ -79,13 +90,19 @@ export interface StoredWorkflows {
    */
   open<Input = unknown, Result = unknown>(
     name: string,
-    body?: (workflow: StoredSteps & WorkflowContext, input: Input) => Promise<Result>,
+    body?: (
+      workflow: StoredSteps & WorkflowContext<NextInput<Setting, Input>>,
+      input: Input,
+    ) => Promise<Result>,
     options?: WorkflowOptions & WorkflowSchemas<Input>,
   ): Workflow<Input, Result>
   /** Defines a durable workflow with typed signals. `Signals` maps each signal's name to its payload. */
   open<Input, Result, Signals>(
     name: string,
-    body?: (workflow: StoredSteps & TypedWorkflowContext<Signals>, input: Input) => Promise<Result>,
+    body?: (
+      workflow: StoredSteps & TypedWorkflowContext<Signals, NextInput<Setting, Input>>,
+      input: Input,
+    ) => Promise<Result>,
     options?: WorkflowOptions & WorkflowSchemas<Input>,
   ): TypedWorkflow<Input, Result, Signals>
 }
@@ -96,5 +113,5 @@ export type TypesOfSetting<Setting> = unknown extends Setting
   : [Setting] extends [never]
     ? unknown
     : [Setting] extends ['0.6' | '0.7']
-      ? { readonly workflows: StoredWorkflows }
+      ? { readonly workflows: StoredWorkflows<Setting> }
       : unknown

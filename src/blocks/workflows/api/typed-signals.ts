@@ -9,7 +9,8 @@ import type { Workflow, SignalOptions } from './workflow.ts'
 import type { SignalOutcome } from '../engine/signals.ts'
 
 /** A {@link WorkflowContext} with typed signals. `Signals` maps each signal's name to its payload. */
-export interface TypedWorkflowContext<Signals> extends Omit<WorkflowContext, 'waitFor'> {
+export interface TypedWorkflowContext<Signals, NextInput = unknown>
+  extends Omit<WorkflowContext<NextInput>, 'waitFor'> {
   /** Waits for a signal, and returns its payload. See {@link WorkflowContext.waitFor}. */
   waitFor<Name extends keyof Signals & string>(
     name: Name,
@@ -57,9 +58,9 @@ export interface WorkflowSchemas<Input = unknown> {
 }
 
 /** The context of a workflow whose signals have these schemas, if any. */
-export type ContextWith<Signals> = Signals extends NamedSchemas
-  ? TypedWorkflowContext<{ [Name in keyof Signals]: SchemaOutput<Signals[Name]> }>
-  : WorkflowContext
+export type ContextWith<Signals, NextInput = unknown> = Signals extends NamedSchemas
+  ? TypedWorkflowContext<{ [Name in keyof Signals]: SchemaOutput<Signals[Name]> }, NextInput>
+  : WorkflowContext<NextInput>
 
 /** The handle of a workflow whose signals have these schemas, if any. */
 export type WorkflowWith<Input, Result, Signals> = Signals extends NamedSchemas

@@ -56,7 +56,7 @@ export interface WorkflowHistory extends Omit<WorkflowStatus, 'steps'> {
   readonly startedBy?: { readonly kind: 'actor' | 'workflow'; readonly name: string; readonly id: string }
   /** How often it was resumed after its end. Absent if never. */
   readonly resumes?: number
-  /** The run number. It starts at 1, and each `continueAsNew` increments it. */
+  /** The run number. It starts at 1, and each `continueAsNew` increments it. So does replacing an ended run, from `'0.7'` on. */
   readonly run: number
   readonly patches: readonly string[]
   readonly steps: readonly StepHistory[]

@@ -135,7 +135,15 @@ export abstract class WorkflowService extends Service {
     return new Workflow(
       this[engine].parts,
       name,
-      { kind: 'saga', output: options.output, queue: queueOf(name), keepMs, schema, signals },
+      {
+        kind: 'saga',
+        output: options.output,
+        queue: queueOf(name),
+        keepMs,
+        isDefinition: body !== undefined,
+        schema,
+        signals,
+      },
       stops,
     )
   }

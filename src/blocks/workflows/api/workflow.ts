@@ -24,13 +24,14 @@ import {
   hasEnded,
   pathOf,
   queueOf,
+  runNumberOf,
   runOutcome,
   type ResumeChoices,
   type RunRecord,
   unknownRun,
 } from '../model/run-record.ts'
 import { valueBytesMax, valueIn } from '../model/values.ts'
-import { generatedId, newRecord, type WorkflowForm, workflowForms } from '../commits/run-start.ts'
+import { firstWake, generatedId, newRecord, type WorkflowForm, workflowForms } from '../commits/run-start.ts'
 import { type WorkflowStatus, statusOf, worded } from '../model/workflow-status.ts'
 import { sendSignal, type Signal, type SignalOutcome } from '../engine/signals.ts'
 import { SqlSteps } from '../sql/sql-steps.ts'
@@ -40,10 +41,12 @@ import { cancel, retry, skip, terminate } from '../repair/operator-actions.ts'
 import { revivedError } from '../../../core/retries/stored-error.ts'
 import { historyOf, type WorkflowHistory } from './workflow-history.ts'
 import { sendUpdate, type UpdateParts } from '../engine/updates.ts'
-import { callOptions, type Otherwise } from '../../../core/contracts/call-options.ts'
+import { callNames, callOptions, type Otherwise } from '../../../core/contracts/call-options.ts'
 import { keeps } from '../../../core/contracts/compatibility.ts'
 import { traceWorkflow } from '../commits/workflow-trace.ts'
-import type { StartOptions } from '../commits/start-options.ts'
+import type { StartOptions, StartResult } from '../commits/start-options.ts'
+import { readPeriod, startAfter } from '../commits/periods.ts'
+import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { RerunPlan } from '../repair/rerun.ts'
 import { resume } from '../repair/resume.ts'
 import { awaitResult, type ResultOptions } from '../../../core/block/result-wait.ts'
@@ -58,7 +61,7 @@ import type { RunHead } from '../storage/run-store.ts'
 /** The schedule of `Workflow.repeat`, and the options of each run. Set either `cron` or `every`. */
 export interface RepeatedStartOptions
   extends RepeatOption,
-    Omit<StartOptions, 'id' | 'delay' | 'at' | 'signal'> {
+    Omit<StartOptions, 'id' | 'replaceEnded' | 'delay' | 'at' | 'signal'> {
   /**
    * How to handle occurrences that are over a minute late, because no worker was running: `'skip'` them,
    * `'run-once'` for the newest, or `'run-all'`, oldest first. Default `'run-once'`.
@@ -104,7 +107,7 @@ export interface HandleParts extends UpdateParts {
 
 const callOptionNames = ['signal', 'timeoutMs', 'fence']
 const runOptionNames = ['key', 'tags', 'priority', 'timeout', 'keepFor', 'onEnd', 'signal']
-const startOptionNames = ['id', 'delay', 'at', ...runOptionNames, 'transaction']
+const startOptionNames = ['id', 'replaceEnded', 'delay', 'at', ...runOptionNames, 'transaction']
 
 /**
  * Starts, queries and controls the workflows or transactions of one name, from any process. Calls
@@ -164,7 +167,7 @@ export class Workflow<Input = unknown, Result = unknown> {
   ): Promise<{ readonly id: string }>
   /**
    * Starts a workflow without waiting for its result. Once this resolves, the workflow is stored and survives a
-   * crash. `isNew` is false if the id already exists.
+   * crash. If the id already has a run, `isNew` is false, and `existing` says whether that is open or has ended.
    *
    * @example
    * ```ts
@@ -172,13 +175,21 @@ export class Workflow<Input = unknown, Result = unknown> {
    * await orders.start({ sku: 'book' }, { id: 'order-42' })
    * ```
    */
-  start(input: Input, options?: StartOptions): Promise<{ readonly id: string; readonly isNew: boolean }>
+  start(input: Input, options?: StartOptions): Promise<StartResult>
   async start(
     input: Input,
     options: StartOptions & { readonly transaction?: SqlTransaction } = {},
   ): Promise<{ readonly id: string; readonly isNew?: boolean }> {
     assertKnownOptions(options, startOptionNames)
-    const { signal, transaction } = options
+    const { signal, transaction, replaceEnded = false } = options
+    if (typeof replaceEnded !== 'boolean')
+      throw invalidArgument('replaceEnded', replaceEnded, 'true or false')
+    if (replaceEnded && transaction !== undefined)
+      throw invalidArgument(
+        'replaceEnded',
+        replaceEnded,
+        'false in a transaction; start the run after the commit',
+      )
     this.#parts.assertOpen()
     if (signal?.aborted === true) throw abortedError(signal)
     const { world } = this.#parts
@@ -186,10 +197,28 @@ export class Workflow<Input = unknown, Result = unknown> {
     const record = { ...newRecord(world, this.#form, checked, options), ...ownershipIn(world, options) }
     const { id = generatedId(world, record) } = options
     const path = this.#pathOf(id)
-    if (transaction === undefined) return { id, isNew: await this.#parts.start(path, record) }
+    if (transaction === undefined) return { id, ...(await this.#start(path, record, options)) }
     const jobs = await this.#sqlJobs('start')
     await jobs.stage(transaction, { path, record }, { signal })
     return { id }
+  }
+
+  async #start(
+    path: string,
+    record: RunRecord,
+    { replaceEnded, signal }: StartOptions,
+  ): Promise<Omit<StartResult, 'id'>> {
+    const { runs, world } = this.#parts
+    for (;;) {
+      if (await this.#parts.start(path, record)) return { isNew: true }
+      if (replaceEnded !== true && keeps(world, 'run-periods')) return { isNew: false }
+      const head = await runs.head(path, { signal })
+      if (head !== undefined && !hasEnded(head.record)) return { isNew: false, existing: 'open' }
+      if (replaceEnded !== true) return { isNew: false, existing: 'ended' }
+      const commit = head && (await startAfter(runs, head, record, { signal }))
+      if (commit && (await runs.commit({ ...commit, wake: firstWake(this.#parts, path, record) })))
+        return { isNew: true }
+    }
   }
 
   /**
@@ -283,11 +312,26 @@ export class Workflow<Input = unknown, Result = unknown> {
 
   /**
    * Returns the status with timestamps, input, results and stack traces, as JSON. You can pass it to
-   * `replayWorkflow`.
+   * `replayWorkflow`. With `compatibility: '0.7'`, `run` selects an earlier run of this id by its number. Those are
+   * kept for `keepFor` after they have continued as new or ended. Default: the latest.
    */
-  async history(id: string, options?: CallOptions): Promise<WorkflowHistory> {
-    options = callOptions(this.#parts.world, options)
-    return worded(this.#parts.world, historyOf(this.#pathOf(id), await this.#read(id, options)))
+  async history(id: string, options?: CallOptions & { readonly run?: number }): Promise<WorkflowHistory> {
+    options = callOptions(this.#parts.world, options, ['run', ...callNames])
+    const run = options?.run
+    const record = await (run === undefined
+      ? this.#read(id, options)
+      : this.#readRun(id, run, callOf(options ?? {})))
+    return worded(this.#parts.world, historyOf(this.#pathOf(id), record))
+  }
+
+  async #readRun(id: string, run: number, options: CallOptions): Promise<RunRecord> {
+    wholeNumber('run', run, 1, Number.MAX_SAFE_INTEGER)
+    const latest = await this.#read(id, options).catch(ifError('not-found'))
+    if (latest !== undefined && runNumberOf(latest) === run) return latest
+    const isEarlier = latest === undefined || run < runNumberOf(latest)
+    const record = isEarlier ? await readPeriod(this.#parts.runs, this.#pathOf(id), run) : undefined
+    if (record !== undefined) return record
+    throw refusal('not-found', `${this.name} ${id} has no run ${run}: it never began, or ended too long ago`)
   }
 
   /**
@@ -375,14 +419,19 @@ export class Workflow<Input = unknown, Result = unknown> {
     name: string,
     value: unknown,
     options: Omit<SignalOptions, 'transaction' | 'timeout'> &
-      Pick<StartOptions, 'tags' | 'timeout' | 'keepFor'> & { readonly input?: Input } = {},
+      Pick<StartOptions, 'tags' | 'timeout' | 'keepFor'> & {
+        readonly input?: Input
+        /** The `key` of the run that it starts, for `search` and `perKey`. `key` itself is the signal's. Default: none. */
+        readonly runKey?: string
+      } = {},
   ): Promise<{ readonly id: string; readonly isNew: boolean }> {
-    options = this.#checked(options, ['input', 'key', 'tags', 'timeout', 'keepFor'])
+    options = this.#checked(options, ['input', 'key', 'runKey', 'tags', 'timeout', 'keepFor'])
+    if (options.runKey !== undefined) checkedName('runKey', options.runKey)
     const input = this.#form.schema
       ? await checkedData(this.#form.schema, options.input, 'input')
       : options.input
     if (this.#form.signals) value = await this.#payload(name, value)
-    const start = newRecord(this.#parts.world, this.#form, input, { ...options, key: undefined })
+    const start = newRecord(this.#parts.world, this.#form, input, { ...options, key: options.runKey })
     const signal = { ...this.#signalOf(name, value, options.key), start }
     const outcome = await sendSignal(this.#parts, this.#pathOf(id), signal, callOf(options))
     return { id, isNew: outcome === 'started' }
@@ -512,7 +561,7 @@ export class Workflow<Input = unknown, Result = unknown> {
   }
 
   /**
-   * Deletes an ended workflow and its children now, instead of after `keepFor`. Its id can then be started again.
+   * Deletes an ended workflow, its earlier runs and its children now, instead of after `keepFor`. Its id can then be started again.
    * Returns false if there is no such workflow. SQL steps keep their results in your `databases`, so list those.
    * @throws `conflict` if it, or one of its children, has not ended, and `invalid-argument` if it needs `databases`.
    */

@@ -25,6 +25,8 @@ export interface WorkflowForm {
   readonly queue: string
   /** The handle's own `keepFor`. */
   readonly keepMs?: number | undefined
+  /** The handle has the function, so its `keepFor` is the definition's. */
+  readonly isDefinition?: boolean | undefined
   readonly output?: ((id: string) => RunOutput) | undefined
   /** The caller of `newRecord` applies it, since a schema may be asynchronous. */
   readonly schema?: StandardSchema | undefined
@@ -61,6 +63,7 @@ export function newRecord(
     deadlineMs: timeout === undefined ? undefined : atMs + durationArgument('timeout', timeout, 1),
     keepMs: durationArgument('keepFor', keepFor === undefined ? (parent?.keepMs ?? usual) : keepFor, 1_000),
     isKeepUnset: keepFor === undefined || undefined,
+    ...(!keeps(world, 'current-definition') && openRetention(form, options, parent)),
     state: 'running',
     steps: [],
     ...newTurn(world, key),
@@ -70,6 +73,17 @@ export function newRecord(
     priority: checkedPriority(priority) || undefined,
   }
   return notBeforeMs > atMs ? delayedUntil(world, record, notBeforeMs) : record
+}
+
+/** What lets a worker apply a later definition. */
+function openRetention(
+  { keepMs, isDefinition }: WorkflowForm,
+  { keepFor }: Pick<StartOptions, 'keepFor'>,
+  parent: RunRecord | undefined,
+): Partial<RunRecord> {
+  if (keepFor !== undefined || (keepMs !== undefined && isDefinition !== true)) return {}
+  const inheritedKeepMs = parent && (parent.isKeepDefault === true ? 0 : parent.keepMs)
+  return { isKeepUnset: true, inheritedKeepMs, isKeepDefault: !(keepMs ?? inheritedKeepMs) || undefined }
 }
 
 /** It gets its deadline and its turn once it is due. */
@@ -124,12 +138,12 @@ export function runSetting({ keepDates }: World, record: RunRecord): DateSetting
 export function successorOf(world: World, record: RunRecord): RunRecord {
   const { kind, input, atMs, deadlineMs, keepMs, queue, run, parent, shared, rules, release } = record
   const kept = { kind, input, atMs, deadlineMs, keepMs, queue, run, parent, shared, rules, release }
-  const { turn, tags, lineage, timeoutMs, priority } = record
+  const { turn, tags, lineage, timeoutMs, priority, isKeepUnset, isKeepDefault, inheritedKeepMs } = record
   const owned = { owner: record.owner, startedBy: record.startedBy, hasOutput: record.hasOutput }
   return {
     ...kept,
     ...owned,
-    ...{ turn, tags, lineage, timeoutMs, priority },
+    ...{ turn, tags, lineage, timeoutMs, priority, isKeepUnset, isKeepDefault, inheritedKeepMs },
     nonce: randomId(world, 16),
     state: 'running',
     checkedFrom: 0,

@@ -7,6 +7,11 @@ export interface StartOptions {
    * generated id.
    */
   readonly id?: string
+  /**
+   * Starts a new run if the one with this `id` has ended, even by a failure. An open run is still left alone.
+   * Default false.
+   */
+  readonly replaceEnded?: boolean
   /** Groups this run with others, such as those of one customer, for `search` and any `perKey` limits. Default: none. */
   readonly key?: string
   /** Up to 10 labels by which `search` finds this run, such as `'plan:pro'`. Default: none. */
@@ -24,11 +29,20 @@ export interface StartOptions {
   readonly timeout?: Duration
   /**
    * How long the workflow's status, result and id are kept after it ends. Default: the definition's `keepFor`, or else
-   * `'1d'`, or `'7d'` with `compatibility: '0.5'`.
+   * `'1d'`, or `'7d'` with `compatibility: '0.5'`. With `'0.7'`, that default is `'90d'` for a failed or unresolved run.
    */
   readonly keepFor?: Duration
   /** The name of the hook that is called at each ending of this run. See `Workflow.onEnd`. Default: none. */
   readonly onEnd?: string
   /** Cancels the wait of `run`. The workflow itself continues. */
   readonly signal?: AbortSignal
+}
+
+/** The result of `start`. */
+export interface StartResult {
+  readonly id: string
+  /** False if the id already had a run, so nothing was started. */
+  readonly isNew: boolean
+  /** Unless `isNew`: whether that run is open or has ended. It needs `compatibility: '0.7'` or `replaceEnded`. */
+  readonly existing?: 'open' | 'ended'
 }

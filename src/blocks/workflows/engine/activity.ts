@@ -14,7 +14,7 @@ import { jsonText } from '../model/json-text.ts'
 import { Attempt, type AttemptLimits } from './attempt.ts'
 import { isLimitError, limitError, textWithin } from '../model/bugs.ts'
 import type { Execution } from './execution.ts'
-import { type AttemptFailure, resultsTooLarge } from '../model/lifecycle.ts'
+import { type AttemptFailure, overduePause, resultsTooLarge, type Verdict } from '../model/lifecycle.ts'
 import type { RunningStep } from './workflow-context.ts'
 import { payloadBytesMax, valueBytesMax, valueIn } from '../model/values.ts'
 import { storedError } from '../../../core/retries/stored-error.ts'
@@ -34,6 +34,8 @@ export interface ActivityOptions extends AttemptLimits {
   /** Gets `data` if the activity is atomic. */
   readonly run: (context: RunningStep, data: StoreChanges) => unknown
   readonly attempts?: number
+  /** `attempts` is only the default, after which the run shows as parked. */
+  readonly isOpenEnded?: boolean
   readonly backoff?: BackoffRange | undefined
   /** Failures only mean that it has to wait, for up to this long. */
   readonly waitMs?: number
@@ -50,6 +52,8 @@ export interface ActivityOptions extends AttemptLimits {
 }
 
 export const pauses = { minMs: 200, maxMs: 30_000 }
+/** A step that outlasts an outage goes on within minutes of its end. */
+const openEndedPauses = { ...patientRetries.backoff, maxMs: overduePause.maxMs }
 const interruptionsMax = 25
 const conflictsMax = 30
 const lostRace =
@@ -119,10 +123,12 @@ export class Activity {
     this.#startedMs = this.#execution.world.clock.wallMs()
     try {
       const interruptions = (work.unended ?? 1) - 1
-      if (interruptions >= Math.max(interruptionsMax, definition.parkAfter))
-        throw reject(
+      if (interruptions >= Math.max(interruptionsMax, definition.parkAfter)) {
+        const error = reject(
           `the step was interrupted ${interruptions} times in a row, and may be crashing its process`,
         )
+        throw this.#options.isOpenEnded === true ? limitError(error) : error
+      }
       if (isAtomic === true) return await this.#commitAtomically()
       const result = await this.#invoke((context) => run(context, undefined as never))
       if (work.state === 'open') this.#succeed(this.#accepted(result))
@@ -168,9 +174,8 @@ export class Activity {
   async #fail(error: unknown, lateCommit: AttemptFailure['lateCommit']): Promise<void> {
     const [execution, step, work] = [this.#execution, this.#step, this.#work]
     const { lifecycle, scheduler, definition, record, world } = execution
-    // Work that must succeed has more attempts, and keeps short pauses so that it parks within minutes.
-    const isPatient = work === step && record.isFinal !== true && execution.rules.isPatient
-    const usual = isPatient ? patientRetries.backoff : pauses
+    const { isOpenEnded } = this.#options
+    const usual = !this.#isPatient ? pauses : isOpenEnded ? openEndedPauses : patientRetries.backoff
     const { attempts = Infinity, backoff = usual, waitMs, retryForMs = Infinity, shutOut } = this.#options
     const refused = execution.rules.waitsWhenRefused ? refusalIn(error) : undefined
     const wait = refusalWait(world, refused, { maxAttempts: attempts, refusedSinceMs: work.refusedSinceMs })
@@ -182,7 +187,8 @@ export class Activity {
     if (wish.hold !== undefined) warnOnce('ALTHING_UNKNOWN_OPTION', 'step hold', noHold)
     const isLate = isSpent || ageMs >= (waitMs ?? Infinity)
     const { parkAfter, retriesParked } = definition
-    const policy = { attempts: isLate ? 1 : attempts, backoff, parkAfter, retriesParked }
+    const limit = isLate ? { attempts: 1 } : { attempts, isOpenEnded }
+    const policy = { ...limit, backoff, parkAfter, retriesParked }
     const cause = storedError(execution.setting, error)
     const failure = { ...execution.failureOf(error), cause, isLimit: isLimitError(error) }
     const isInferred = wishOf(error).reason === undefined
@@ -204,10 +210,25 @@ export class Activity {
       const { name: workflow, id } = placeOf(execution.journal.path)
       return definition.refusals?.waits('a step', { workflow, id, step: step.name, error: failure.error })
     }
-    const hint = isPatient && verdict === 'retrying' && firstFailureHint(work.attempts)
+    this.#log(verdict, error)
+  }
+
+  /** Work that must succeed has more attempts, and keeps short pauses so that it parks within minutes. */
+  get #isPatient(): boolean {
+    const { record, rules } = this.#execution
+    return this.#work === this.#step && record.isFinal !== true && rules.isPatient
+  }
+
+  #log(verdict: Verdict, error: unknown): void {
+    const [execution, step, work] = [this.#execution, this.#step, this.#work]
+    const hint = this.#isPatient && verdict === 'retrying' && firstFailureHint(work.attempts)
     const message = work === step ? 'a workflow step failed' : 'a workflow compensation failed'
-    const level = verdict === 'retrying' ? 'warn' : 'error'
-    execution.log(level, message, error, { step: step.name, attempt: work.attempts, ...hint })
+    // The function may catch it. If it does not, the run logs the error.
+    const mayBeCaught = work.state === 'failed' && execution.rules.keepsFailures
+    const level = verdict === 'retrying' || mayBeCaught ? 'warn' : 'error'
+    const parks = verdict === 'exhausted' && execution.rules.outlastsTrouble && work.isOverdue
+    const parked = parks && { hint: 'the run shows as parked, and is retried until this succeeds' }
+    execution.log(level, message, error, { step: step.name, attempt: work.attempts, ...hint, ...parked })
   }
 
   async #commitAtomically(): Promise<void> {

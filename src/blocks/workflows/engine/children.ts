@@ -189,10 +189,10 @@ export class Children {
     const { parts, path: own, job } = this.#execution.journal
     // The child may have run and been forgotten since a crash, and then only its end is left.
     const guards: RunCommit = { expect: [{ is: 'no-signal', path: own, id: mail }], fence: job.fence }
-    // After a restore, a schedule repeats its children with the same keys. After a resume, those may have been compensated.
+    // After a restore, a run repeats its children with the same keys. After a resume, those may have been compensated.
     const { isScheduled, resumed } = this.#execution.record
     const first =
-      isScheduled && resumed === undefined
+      (isScheduled ?? this.#execution.rules.keepsPeriods) && resumed === undefined
         ? { ...record, isScheduled, nonce: digestOf(mail).slice(0, record.nonce.length) }
         : record
     if (await parts.runs.commit(joined(startOf(parts, path, first), guards))) return undefined

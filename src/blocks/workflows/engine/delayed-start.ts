@@ -3,7 +3,7 @@
 import type { RunJob } from '../storage/run-jobs.ts'
 import type { RunHead } from '../storage/run-store.ts'
 import type { RunParts } from '../commits/run-parts.ts'
-import { lostSteps, queuedJob, type RunRecord } from '../model/run-record.ts'
+import { lostSteps, queuedJob, runNumberOf, type RunRecord } from '../model/run-record.ts'
 import { firstWake, timerFor } from '../commits/run-start.ts'
 
 /** Any job of a delayed run. False: the run has changed meanwhile, so look again. */
@@ -24,7 +24,7 @@ export async function releaseIfDue(
         ...{ dueMs: undefined, timer: undefined, timerMs: undefined },
         job: turn && queuedJob,
         deadlineMs: timeoutMs && dueMs + timeoutMs,
-        run: { number: 1, atMs: dueMs },
+        run: { number: runNumberOf(record), atMs: dueMs },
       }
     : timerFor(world, dueMs)
   return await runs.commit({

@@ -18,8 +18,8 @@ import { startNextRun } from './next-run.ts'
 import { RunInbox, updatePrefix } from '../commits/run-inbox.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { type CancelReason, type RunRecord, type UnresolvedEffect } from '../model/run-record.ts'
-import { isFailure } from '../model/run-rules.ts'
-import { successorOf } from '../commits/run-start.ts'
+import { isFailure, rulesOf } from '../model/run-rules.ts'
+import { keepPeriod, nextPeriodOf } from '../commits/periods.ts'
 import { alarmingOf, warnOfUnresolved, withUnreadSignal } from '../model/unresolved.ts'
 import { countWorkflow } from '../commits/workflow-trace.ts'
 
@@ -211,15 +211,17 @@ export class Journal {
       const alarming = alarmingOf(record, 'completed')
       await inbox.read()
       const next: RunRecord = {
-        ...successorOf(parts.world, record),
-        input,
-        run: { number: (record.run?.number ?? 1) + 1, atMs: parts.world.clock.wallMs() },
+        ...nextPeriodOf(parts.world, record, input),
         unresolved: alarming.length > 0 ? alarming : undefined,
         // Signals in the form of 0.1 stay, and the new run must know which of them were taken.
         takenSignals: inbox.reader.named.size > 0 ? record.takenSignals : undefined,
       }
       const wake = { queue: record.queue, path, id: parts.jobs.newId(), priority: record.priority }
-      const outcome = await this.#commit({ do: 'continue', run, record: next }, { wake })
+      // The next run carries the unresolved effects, so they need not keep this one for longer.
+      const ended = { ...record, ...this.lifecycle.end({ state: 'completed' }), keepMs: record.keepMs }
+      const keep = () => keepPeriod(parts.runs, { path, record: ended }, this.job.fence)
+      const changes = rulesOf(next).keepsPeriods ? await this.throughOutage(keep) : []
+      const outcome = await this.#commit({ do: 'continue', run, record: next }, { wake, changes })
       if (outcome === 'refused') throw staleToken(this.job.fence)
       if (outcome === 'cancelled') return await this.#store()
       this.#closeRun(alarming.filter((effect) => record.unresolved?.includes(effect) !== true))

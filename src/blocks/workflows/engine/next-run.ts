@@ -1,25 +1,25 @@
 // A `signalWithStart` that a run has accepted but not read acts as if it had come just after that run's end.
-import type { RunCommit, StoredSignal } from '../storage/run-store.ts'
+import type { InboxEntry, RunCommit, RunHead, RunStore } from '../storage/run-store.ts'
 import { joined } from '../commits/ending.ts'
 import { RunInbox } from '../commits/run-inbox.ts'
 import type { RunParts } from '../commits/run-parts.ts'
-import type { RunRecord } from '../model/run-record.ts'
+import { startAfter } from '../commits/periods.ts'
+import { hasEnded } from '../model/run-record.ts'
+import { rulesOf } from '../model/run-rules.ts'
 import { startingAt } from '../commits/run-start.ts'
 
 /** Stores the record with its first signal, unless its id is running. */
-export function startWithSignal(
-  path: string,
-  record: RunRecord,
-  id: string,
-  { signal, value }: StoredSignal,
-): RunCommit {
-  return {
-    expect: [{ is: 'not-open', path }],
-    changes: [
-      { do: 'start', path, record, replacesEnded: true },
-      { do: 'send', path, id, signal: { signal, value, hasStarted: true } },
-    ],
-  }
+export async function startWithSignal(
+  runs: RunStore,
+  { path, record }: RunHead,
+  ended: RunHead | undefined,
+  [id, { signal, value }]: InboxEntry,
+): Promise<RunCommit> {
+  const start: RunCommit =
+    ended !== undefined && rulesOf(ended.record).keepsPeriods
+      ? await startAfter(runs, ended, record)
+      : { expect: [{ is: 'not-open', path }], changes: [{ do: 'start', path, record, replacesEnded: true }] }
+  return joined(start, { changes: [{ do: 'send', path, id, signal: { signal, value, hasStarted: true } }] })
 }
 
 /** Call it in the job that ended the run, so that a crash in between repeats it. Each signal starts at most one run. */
@@ -30,7 +30,10 @@ export async function startNextRun(parts: RunParts, path: string): Promise<void>
   for (const [id, signal] of inbox) {
     const { start } = signal
     if (start === undefined) continue
-    const commit = joined(startWithSignal(path, startingAt(start, world.clock.wallMs()), id, signal), {
+    const ended = await runs.head(path)
+    if (ended !== undefined && !hasEnded(ended.record)) return
+    const next = { path, record: startingAt(start, world.clock.wallMs()) }
+    const commit = joined(await startWithSignal(runs, next, ended, [id, signal]), {
       expect: [{ is: 'inbox-unchanged', inbox: inbox.reader }],
       wake: { queue: start.queue, path, id: jobs.newId() },
     })

@@ -401,6 +401,7 @@ export class RunContext implements WorkflowContext {
       heartbeatMs,
       backoff: backoff === undefined ? defaults.backoff : backoffFrom(backoff),
       attempts: wholeNumber('attempts', attempts ?? defaults.attempts ?? rules.stepAttempts, 1, 1e6),
+      isOpenEnded: rules.outlastsTrouble && (attempts ?? defaults.attempts) === undefined,
     }
   }
 }

@@ -6,7 +6,9 @@ import { needsResume, noteLateSignal } from '../repair/late-requests.ts'
 import { jobOfSignal } from '../storage/run-jobs.ts'
 import type { Recipient, RunCommit, RunCondition, RunHead } from '../storage/run-store.ts'
 import { joined } from '../commits/ending.ts'
+import { firstWake } from '../commits/run-start.ts'
 import { startWithSignal } from './next-run.ts'
+import { withoutTurn } from './turns.ts'
 import { updatePrefix } from '../commits/run-inbox.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { hasEnded, placeOf, type RunRecord, unknownRun } from '../model/run-record.ts'
@@ -110,7 +112,12 @@ async function toOpenRun(
     // Its steps may go on meanwhile: a busy workflow must not starve its senders.
     expect: [{ is: 'still-open', run }],
     changes: [
-      { do: 'send', path, id, signal: { signal: name, value, start: passesStartOn ? start : undefined } },
+      {
+        do: 'send',
+        path,
+        id,
+        signal: { signal: name, value, start: passesStartOn && start ? withoutTurn(start) : undefined },
+      },
     ],
     wake: { ...wake, id: jobOfSignal(id) },
   }
@@ -135,10 +142,13 @@ async function toNewRun(
       )
     expect.push(ended ? { is: 'unchanged', run: ended } : { is: 'not-ended', path })
   }
-  const wake = { queue: record.queue, path, id: jobs.newId(), isNewWork: true }
+  const wake = firstWake({ jobs, world }, path, record)
   await assertRoom(path, inbox, signal, options)
   const first = { signal: signal.name, value: signal.value }
-  return joined(startWithSignal(path, record, `signal-${wake.id}`, first), { expect, wake })
+  return joined(await startWithSignal(runs, { path, record }, ended, [`signal-${wake.id}`, first]), {
+    expect,
+    wake,
+  })
 }
 
 function rollingBack(path: string): AlthingError {

@@ -30,6 +30,11 @@ export function restingTurn(record: RunRecord, exclude: readonly UncountedState[
   return isLeftOut ? { key: turn.key, job: noTurn } : turn
 }
 
+/** A start that asks for its turn only once it has a job. Workers of every release that knows keys do that for it. */
+export function withoutTurn(record: RunRecord): RunRecord {
+  return record.turn ? { ...record, turn: { key: record.turn.key, job: noTurn }, job: undefined } : record
+}
+
 /** Whether the run counts towards the limit of its key. */
 export function holdsTurn({ turn, job }: RunRecord): boolean {
   return turn !== undefined && turn.job !== noTurn && job !== queuedJob

@@ -43,12 +43,13 @@ export interface StepOptions<Result = unknown> {
   compensate?(result: Result | undefined, context: StepContext): unknown
   /**
    * The maximum number of attempts. Throw `reject(reason)` to fail without further retries. Default 3, or 10
-   * with `compatibility: '0.5'`.
+   * with `compatibility: '0.5'`. With `'0.7'` there is no limit: after 10, the run shows as parked until one succeeds.
    */
   readonly attempts?: number
   /**
    * The delay between attempts of the step, and of its compensation. It doubles after each failure. Default
    * `{ first: '200ms', max: '30s' }`. With `compatibility: '0.5'`, a step's own delays go from 1 s to 1 h.
+   * With `'0.7'` and no `attempts`, they go to 5 minutes.
    */
   readonly backoff?: BackoffOption
   /** The time limit for each attempt. Default `'5m'`. */
@@ -163,7 +164,7 @@ export type Winner<Members> = {
  * start, and finished steps return their stored results. It must therefore be deterministic: put all I/O
  * inside steps, and await only calls of this context. Reusing a step name, as in a loop, creates a new step.
  */
-export interface WorkflowContext {
+export interface WorkflowContext<NextInput = unknown> {
   /** The id of this workflow. */
   readonly id: string
   /**
@@ -323,8 +324,11 @@ export interface WorkflowContext {
     name: string,
     options?: { readonly waitTimeout?: Duration; readonly failCycles?: boolean },
   ): Promise<Fence>
-  /** Ends this run as if it had completed, and starts the function again with an empty history. It keeps the id, the published state and unread signals. */
-  continueAsNew(input?: unknown): Promise<never>
+  /**
+   * Ends this run as if it had completed, and starts the function again with an empty history. It keeps the id, the
+   * published state and unread signals. With `compatibility: '0.7'`, `input` has the type of the function's input.
+   */
+  continueAsNew(input?: NextInput): Promise<never>
   /**
    * Versions a change to the workflow's code. Returns false in workflows that passed this point before the
    * change, and true in all others.

@@ -11,7 +11,7 @@ import { uncountedStates } from './turns.ts'
 
 /** Options for a workflow's definition. */
 export interface WorkflowOptions {
-  /** The `attempts` of each step that sets none. */
+  /** The `attempts` of each step that sets none. With this limit, a long outage fails the step. */
   readonly attempts?: number
   /** The `backoff` of each step that sets none. */
   readonly backoff?: BackoffOption
@@ -19,7 +19,10 @@ export interface WorkflowOptions {
   readonly stepTimeout?: Duration
   /** The `timeout` of each child that sets none. */
   readonly childTimeout?: Duration
-  /** The `keepFor` of each start that sets none. Children inherit it, unless their definition has its own. */
+  /**
+   * The `keepFor` of each start that sets none. Children inherit it, unless their definition has its own. With
+   * `compatibility: '0.7'`, a change also reaches the open runs.
+   */
   readonly keepFor?: Duration
   /** Returns the live stream of the run with this id. The stream then ends, reopens and is erased with its run. */
   readonly output?: (id: string) => RunOutput

@@ -242,11 +242,20 @@ export class WorkflowRun {
     const isOfStep = isAlthingError(error) && error.details?.['step'] !== undefined
     if (!isOfStep && wishOf(error).reason !== 'rejected')
       this.#execution.log('error', 'a workflow function threw an error', error)
+    if (isOfStep) this.#logUncaught(String(error.details?.['step']))
     const cause = storedError(this.#execution.setting, isOfStep ? (error.cause ?? error) : error)
     this.journal.lifecycle.failFunction(
       { error: text, stack: isOfStep ? undefined : stack, cause },
       isOfStep ? String(error.details?.['step']) : undefined,
     )
+  }
+
+  /** A child logs its own failure, and a wait that times out is the code's decision. */
+  #logUncaught(name: string): void {
+    const step = this.journal.history.get(name)
+    if (!this.#execution.rules.keepsFailures || step?.kind !== 'step' || step.isDeclined === true) return
+    const error = Object.assign(new Error(step.error), { stack: step.stack })
+    this.#execution.log('error', 'a workflow did not catch the failure of a step', error, { step: name })
   }
 
   #suspend(error: unknown, isMismatch?: true): void {

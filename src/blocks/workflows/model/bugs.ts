@@ -20,7 +20,7 @@ const languageErrors: readonly unknown[] = [
 /** Whether an error of a saga's function is a programming error. Any other is a decision to undo the workflow. */
 export function isBug(error: unknown, site: ThrowSite, rules: RunRules): boolean {
   if (!rules.parksOnBugs) return false
-  if (site === 'before-steps' || wishOf(error).reason === 'rejected') return false
+  if ((site === 'before-steps' && !rules.outlastsTrouble) || wishOf(error).reason === 'rejected') return false
   if (site === 'replaying') return true
   if (isAlthingError(error, 'invalid-argument') && site === 'resumed') return true
   if (isAlthingError(error) && !rules.parksAtLimits) return false

@@ -8,6 +8,7 @@ import type { Compatibility, World } from '../../../core/contracts/world.ts'
 import type { RetryWish } from '../../../core/retries/retry-errors.ts'
 import { decideRetry, type RetryPolicy } from '../../../core/retries/retry-policy.ts'
 import type { History } from './history.ts'
+import { keepMsAfter, retentionUnder } from './retention.ts'
 import {
   type Attempts,
   type Child,
@@ -55,7 +56,14 @@ type StepNotes =
   | 'isAbandoned'
   | 'isBranch'
   | 'isUnused'
-type Policy = RetryPolicy & { readonly parkAfter: number; readonly retriesParked?: boolean | undefined }
+
+interface Policy extends RetryPolicy {
+  readonly parkAfter: number
+  readonly retriesParked?: boolean | undefined
+  /** Nobody chose `attempts`. Once they are used up, the run shows as parked and the step is still retried. */
+  readonly isOpenEnded?: boolean | undefined
+}
+
 export type StepTraits = Pick<
   StepRecord,
   'isBranch' | 'isInternal' | 'effect' | 'isSql' | 'lock' | 'token' | 'drawn' | 'within'
@@ -68,7 +76,7 @@ const reasonTexts = {
 }
 const resultsBytesMax = 32 * 1024 * 1024
 export const resultsTooLarge = `the step results of one run may total at most ${resultsBytesMax} bytes; use continueAsNew or child workflows`
-const overduePause = { minMs: 300_000, maxMs: 300_000 }
+export const overduePause = { minMs: 300_000, maxMs: 300_000 }
 const maxTries = 5
 const tryErrorChars = 100
 export const noAttempts = (): Attempts => ({ state: 'open', attempts: 0, failures: 0 })
@@ -108,6 +116,12 @@ function overdueStep(record: RunRecord): StepRecord | undefined {
 function dueWork({ state, steps }: RunRecord, step: StepRecord): Attempts | undefined {
   const isUndoing = step.isUnused && steps.some((each) => each.isInternal === true && each.state === 'open')
   return state !== 'running' ? step.undo : (isUndoing && step.undo) || step
+}
+
+function markOverdue(work: Attempts): Verdict {
+  const verdict = work.isOverdue === true ? 'retrying' : 'exhausted'
+  work.isOverdue = true
+  return verdict
 }
 
 export function resetFailures(step: StepRecord): void {
@@ -160,8 +174,7 @@ export class Lifecycle {
       if (received.length > 0) record.takenSignals = received.map(({ name }) => name)
       record.checkedFrom = steps.length
     }
-    if (record.isKeepUnset === true) record.keepMs = keepMs ?? record.keepMs
-    record.isKeepUnset = undefined
+    Object.assign(record, retentionUnder(record, keepMs))
     if (!this.#rules.checksReplay) record.checkedFrom = steps.length
     this.earlierBug = record.bug
     record.bug = undefined
@@ -219,14 +232,16 @@ export class Lifecycle {
     const { error, reason } = this.#record
     const hasUnresolved = alarmingOf(this.#record, end.state).length > 0 || undefined
     const why = { error, reason: end.state === 'terminated' ? end.state : reason }
-    return { ...why, ...end, hasUnresolved, endMs: this.#nowMs, job: undefined, parked: undefined }
+    const ended = { ...why, ...end, hasUnresolved, endMs: this.#nowMs, job: undefined, parked: undefined }
+    return { ...ended, keepMs: keepMsAfter(this.#record, ended) }
   }
 
   schedule(name: string, kind: StepRecord['kind'], traits: StepTraits, atMs = this.#nowMs): StepRecord {
     const queue = this.#record.kind === 'choreography' ? this.#record.queue : undefined
     const index = this.#record.steps.length
     // A first step may have run before a resume, without a stored start.
-    const key = this.#record.resumed && `${this.#record.resumed.nonce}.${encodeURIComponent(name)}`
+    const nonce = this.#record.resumed?.nonce ?? this.#record.keyNonce
+    const key = nonce && `${nonce}.${encodeURIComponent(name)}`
     return this.#history.add({ name, kind, index, atMs, key, ...noAttempts(), queue, ...traits })
   }
 
@@ -311,8 +326,9 @@ export class Lifecycle {
     const isUncounted = failure.wish.isUncounted && step.isBranch !== true && this.#rules.hasUncountedAttempts
     const counted = work.failures === 0 ? 0 : work.failures - (work.uncounted ?? 0)
     work.refusedSinceMs ??= failure.wish.refusedSinceMs
+    const outlasts = policy.isOpenEnded === true && !mustSucceed && failure.wish.needsRepair !== true
     const { attempts, delayMs } = decideRetry(
-      mustSucceed ? { ...policy, attempts: policy.parkAfter } : policy,
+      { ...policy, attempts: mustSucceed ? policy.parkAfter : outlasts ? Infinity : policy.attempts },
       counted,
       { ...failure.wish, isUncounted, reason: isRejected ? 'rejected' : undefined },
       { jitter: this.#world.random, doublings: work.refusedSinceMs === undefined ? work.failures : counted },
@@ -329,7 +345,7 @@ export class Lifecycle {
     work.uncounted = work.failures - attempts || undefined
     if (delayMs !== undefined) {
       work.dueMs = this.#nowMs + delayMs
-      return 'retrying'
+      return outlasts && attempts >= policy.attempts ? markOverdue(work) : 'retrying'
     }
     // An expired API key fails every run, and must not undo them.
     const awaitsFix = failure.wish.needsRepair === true && record.state === 'running'
@@ -343,15 +359,14 @@ export class Lifecycle {
     if (isClean || lateCommit === 'impossible') step.isUncertain = false
     if (isClean) step.undo = undefined
     if (!isRejected && this.#rules.awaitsRepair) record.hasExhaustedStep = true
+    if (this.#rules.keepsFailures) step.isDeclined = (isRejected && !failure.isInferred) || undefined
     this.fail(step, { cause })
     return isRejected ? 'declined' : 'failed'
   }
 
   #retrySlowly(work: Attempts, { minDelayMs = 0, delayMs = minDelayMs }: RetryWish): Verdict {
-    const verdict = work.isOverdue === true ? 'retrying' : 'exhausted'
-    work.isOverdue = true
     work.dueMs = this.#nowMs + Math.max(delayMs, backoffMs(this.#world.random, overduePause, 0))
-    return verdict
+    return markOverdue(work)
   }
 
   /** Whether this result would fail its step, under the rules of version 0.2. */

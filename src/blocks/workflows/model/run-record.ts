@@ -62,7 +62,7 @@ export interface Attempts {
   failures: number
   /** How many of the failures were thrown with `counts: false`. */
   uncounted?: number
-  /** It must succeed and has used up its attempts. The run shows as parked, while this is retried slowly. */
+  /** It has failed often, and has no limit or must succeed. The run shows as parked, while this is retried slowly. */
   isOverdue?: true | undefined
   /** When a resilience policy first refused one of its calls. */
   refusedSinceMs?: number
@@ -150,6 +150,8 @@ export interface StepRecord extends Attempts {
   readonly token?: string | undefined
   /** The error with which the step failed for good. */
   cause?: StoredError
+  /** Its own code has rejected it, which is no error to log. Only runs from `'0.7'` on note this. */
+  isDeclined?: true | undefined
   /** True if the step calls a participant of a distributed transaction. */
   isBranch?: boolean
   /** True if the step also stores its result in the application's SQL database. Version 0.3 does not set it. */
@@ -221,8 +223,12 @@ export interface RunRecord extends Ownership {
   /** The tags of the steps that started it and its nearest ancestors. */
   readonly lineage?: readonly string[] | undefined
   keepMs: number
-  /** The starter chose no `keepFor`, so the first worker applies that of its definition. */
+  /** The starter chose no `keepFor`, so workers apply that of their definition. Before `'0.7'`, only the first does. */
   isKeepUnset?: true | undefined
+  /** Nobody chose `keepMs`, so a failure is kept for longer. */
+  isKeepDefault?: true | undefined
+  /** Of a child: the `keepFor` of its parent, or 0 if nobody chose that. */
+  inheritedKeepMs?: number | undefined
   /** The steps, in start order. */
   readonly steps: StepRecord[]
   /** The worker that keeps this long run in memory. Others offer it the run's jobs. */
@@ -256,7 +262,9 @@ export interface RunRecord extends Ownership {
   isSharedByStep?: boolean
   /** The seed of the saga's random values. Set after a restart. */
   readonly seed?: string
-  /** The run's number and start time. Present only after `continueAsNew` or a delay, or on a schedule. */
+  /** What its steps' idempotency keys derive from, if that is not its `nonce`. */
+  readonly keyNonce?: string | undefined
+  /** The run's number and start time. Present only after an earlier run of its id or a delay, or on a schedule. */
   readonly run?: { readonly number: number; readonly atMs: number }
   /** The parent workflow, the id of the message that it gets when this workflow ends, and the key that they share. */
   readonly parent?: { readonly path: string; readonly mail: string; readonly key?: string | undefined }
@@ -322,7 +330,7 @@ export interface RunRecord extends Ownership {
 export type RunEnd = Pick<
   RunRecord,
   'state' | 'result' | 'error' | 'reason' | 'hasUnresolved' | 'endMs' | 'job' | 'parked'
->
+> & { readonly keepMs?: number }
 
 export function runOutcome({ state, error, reason = 'failed' }: RunRecord, result = ''): Outcome {
   if (state === 'completed') return { state, result }
@@ -346,6 +354,10 @@ export function isCommit({ steps }: RunRecord): boolean {
 
 export function hasEnded({ state }: RunRecord): boolean {
   return state !== 'running' && state !== 'compensating'
+}
+
+export function runNumberOf({ run }: RunRecord): number {
+  return run?.number ?? 1
 }
 
 /** It waits for the time that its start has set. */

@@ -30,6 +30,11 @@ function resolve(setting: { readonly compatibility: Compatibility }) {
     probesWaits: !keeps(setting, 'abandoned-waits'),
     reportsStoppedSteps: !keeps(setting, 'stopped-steps'),
     joinsChildren: !keeps(setting, 'child-joins'),
+    usualKeepMs: (keeps(setting, 'workflow-retention') ? 1 : 7) * 86_400_000,
+    outlastsTrouble: !keeps(setting, 'workflow-trouble'),
+    keepsFailures: !keeps(setting, 'kept-failures'),
+    followsDefinition: !keeps(setting, 'current-definition'),
+    keepsPeriods: !keeps(setting, 'run-periods'),
   }
 }
 
@@ -72,8 +77,15 @@ export function workerMarks(record: RunRecord, setting: Compatibility | undefine
   const release = record.release ?? rules ?? (!isAtLeast(setting, '0.3') ? '0.2' : isNew ? '0.3' : undefined)
   if (!isNew || release !== '0.3' || (record.kind !== 'saga' && record.kind !== 'choreography'))
     return { rules, release }
+  // Without a step, it may be parked by a bug or have just continued. An older setting could then end it.
+  if (isAtLeast(settingOf(record), '0.7') && !isAtLeast(setting, '0.7')) return {}
   const defaults = isAtLeast(setting, '0.5') ? '0.5' : undefined
   return { rules, release, defaults, setting: isAtLeast(setting, '0.6') ? setting : undefined }
+}
+
+/** The marks of the run that follows a `continueAsNew` on a worker with this setting. Workers of 0.6 leave it alone. */
+export function successorMarks(next: RunRecord, setting: Compatibility | undefined): Partial<RunRecord> {
+  return isAtLeast(setting, '0.7') ? workerMarks(next, setting) : {}
 }
 
 /** It is failing or has failed, and notes for a resume what callers ask of it meanwhile. */

@@ -2,7 +2,9 @@ import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { withinTime } from '../../../core/block/within-time.ts'
-import { hasEnded, placeOf, type RunRecord, stepKeyOf } from '../model/run-record.ts'
+import { hasEnded, placeOf, runNumberOf, type RunRecord, stepKeyOf } from '../model/run-record.ts'
+import { keeps } from '../../../core/contracts/compatibility.ts'
+import { erasePeriod, keptPeriods, readPeriod } from '../commits/periods.ts'
 import type { RunStore } from '../storage/run-store.ts'
 import type { SqlSteps } from '../sql/sql-steps.ts'
 
@@ -18,7 +20,7 @@ const sqlTimeoutMs = 30_000
 /** The result of a step that took an update begins with the id of its reply. */
 export const updateId = /^\{"id":"([\da-f]{64})"/
 
-/** Deletes an ended workflow, after its children and replies, so that a repeat finds the rest. `mail` identifies a child. */
+/** Deletes an ended workflow, after its earlier runs, children and replies, so that a repeat finds the rest. `mail` identifies a child. */
 export async function erase(
   erasure: Erasure,
   path: string,
@@ -28,7 +30,8 @@ export async function erase(
   const { runs } = erasure
   for (;;) {
     const run = await runs.read(path, options)
-    if (run === undefined) return false
+    const mayHaveStrays = mail === undefined && !keeps(erasure.world, 'run-periods')
+    if (run === undefined) return mayHaveStrays && (await erasePeriods(erasure, path, 1, options))
     const { record } = run
     if (mail !== undefined && record.parent?.mail !== mail) return false
     const { name, id } = placeOf(path)
@@ -37,14 +40,37 @@ export async function erase(
         name,
         id,
       })
-    await eraseSqlResults(erasure, record, options)
-    for (const { kind, child, result = '' } of record.steps) {
-      if (child !== undefined) await erase(erasure, child.path, options, child.mail)
-      const reply = kind === 'wait' ? updateId.exec(result)?.[1] : undefined
-      if (reply !== undefined) await runs.commit({ changes: [{ do: 'erase-reply', id: reply }] }, options)
-    }
+    await eraseBelongings(erasure, record, options)
+    if (mayHaveStrays || runNumberOf(record) > 1)
+      await erasePeriods(erasure, path, runNumberOf(record), options)
     if (await runs.commit({ expect: [{ is: 'unchanged', run }], changes: [{ do: 'erase', run }] }, options))
       return true
+  }
+}
+
+/** True: it has found one. They may outlive the latest run, if that had a shorter `keepFor`. */
+async function erasePeriods(
+  erasure: Erasure,
+  path: string,
+  current: number,
+  options: CallOptions,
+): Promise<boolean> {
+  let hasFound = false
+  for await (const number of keptPeriods(erasure.runs, path, current)) {
+    const record = await readPeriod(erasure.runs, path, number)
+    if (record !== undefined) await eraseBelongings(erasure, record, options)
+    await erasePeriod(erasure.runs, path, number, options)
+    hasFound = true
+  }
+  return hasFound
+}
+
+async function eraseBelongings(erasure: Erasure, record: RunRecord, options: CallOptions): Promise<void> {
+  await eraseSqlResults(erasure, record, options)
+  for (const { kind, child, result = '' } of record.steps) {
+    if (child !== undefined) await erase(erasure, child.path, options, child.mail)
+    const id = kind === 'wait' ? updateId.exec(result)?.[1] : undefined
+    if (id !== undefined) await erasure.runs.commit({ changes: [{ do: 'erase-reply', id }] }, options)
   }
 }
 

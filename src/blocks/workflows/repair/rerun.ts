@@ -29,7 +29,6 @@ export function rerunOf({ world }: RunParts, record: RunRecord): RunRecord {
     ...((hasEnded(record) || record.job === queuedJob) && newTurn(world, record.turn?.key)),
     defaults: record.defaults,
     setting: record.setting,
-    isKeepUnset: record.isKeepUnset,
     seed: record.seed ?? stepNonceOf(record),
     timeoutMs,
     deadlineMs: timeoutMs && world.clock.wallMs() + timeoutMs,

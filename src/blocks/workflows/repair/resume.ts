@@ -137,7 +137,10 @@ async function resumed(
   const next = {
     ...rerunOf(parts, record),
     ...(!passesAgain && { isFinal, finalAt }),
-    resumed: { times: (record.resumed?.times ?? 0) + 1, nonce: record.resumed?.nonce ?? stepNonceOf(record) },
+    resumed: {
+      times: (record.resumed?.times ?? 0) + 1,
+      nonce: record.resumed?.nonce ?? record.keyNonce ?? stepNonceOf(record),
+    },
     checkedFrom: hasGaps || passesAgain ? steps.length : (record.checkedFrom ?? steps.length),
     expected: hasGaps || passesAgain || record.expected ? expected : undefined,
     cleanups,

@@ -1,0 +1,121 @@
+// An id names a thing, and a run is one period of its life (docs/decisions/0211-an-id-outlives-its-runs.md).
+// An earlier run is stored like the reply to an update: every store keeps, expires, erases and migrates those.
+//
+//   period-DIGEST-RUN-0: "COUNT TEXT"   period-DIGEST-RUN-1: "TEXT"   ...      together, its record as JSON
+import { digestOf } from '../../../core/block/digest.ts'
+import { chosenCompatibility } from '../../../core/contracts/compatibility.ts'
+import { isStoreFull } from '../../../core/contracts/store-reserve.ts'
+import type { CallOptions, Fence } from '../../../core/contracts/store.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { retentionAfter } from '../model/retention.ts'
+import { type RunRecord, runNumberOf, stepNonceOf } from '../model/run-record.ts'
+import { rulesOf, successorMarks } from '../model/run-rules.ts'
+import { isLarge } from '../model/values.ts'
+import type { RunChange, RunCommit, RunHead, RunStore } from '../storage/run-store.ts'
+import { successorOf } from './run-start.ts'
+
+/** At most 288 KiB once it is encoded. */
+const partChars = 96 * 1024
+const readsAtOnce = 32
+
+const idOf = (path: string, run: number, part: number): string => `period-${digestOf(path)}-${run}-${part}`
+
+/** The run that follows a `continueAsNew`. */
+export function nextPeriodOf(world: World, record: RunRecord, input: string): RunRecord {
+  const run = { number: runNumberOf(record) + 1, atMs: world.clock.wallMs() }
+  const plain = { ...successorOf(world, record), input, run }
+  const marked = { ...plain, ...successorMarks(plain, chosenCompatibility(world.compatibility)) }
+  const next = { ...marked, ...retentionAfter(record, marked) }
+  if (!rulesOf(next).keepsPeriods) return next
+  // A restored run derives the same keys again. The seed also outlasts a resume or restart.
+  const nonce = digestOf([record.seed ?? stepNonceOf(record), run.number]).slice(0, next.nonce.length)
+  // The keys store a large input under a nonce of their own.
+  return isLarge(input) ? { ...next, seed: nonce, keyNonce: nonce } : { ...next, nonce }
+}
+
+/**
+ * Stores all but the first part of an ended run, and returns the change that makes it readable. A full store keeps
+ * no long history, so that the run can go on.
+ */
+export async function keepPeriod(
+  runs: RunStore,
+  { path, record }: RunHead,
+  fence?: Fence,
+  options?: CallOptions,
+): Promise<RunChange[]> {
+  const [text, untilMs] = [JSON.stringify(record), (record.endMs ?? 0) + record.keepMs]
+  const count = Math.ceil(text.length / partChars)
+  const changeOf = (part: number): RunChange => {
+    const value = (part === 0 ? `${count} ` : '') + text.slice(part * partChars, (part + 1) * partChars)
+    return { do: 'reply', id: idOf(path, runNumberOf(record), part), reply: { value }, untilMs }
+  }
+  try {
+    for (let part = 1; part < count; part++)
+      if (!(await runs.commit({ changes: [changeOf(part)], fence }, options))) return []
+  } catch (error) {
+    if (isStoreFull(error)) return []
+    throw error
+  }
+  return [changeOf(0)]
+}
+
+/** Opens `record` in place of an ended run, which stays readable if it follows `'0.7'`. */
+export async function startAfter(
+  runs: RunStore,
+  ended: RunHead,
+  record: RunRecord,
+  options?: CallOptions,
+): Promise<RunCommit> {
+  const { path } = ended
+  const isKept = rulesOf(ended.record).keepsPeriods
+  const whole = isKept ? await runs.load(ended, options) : undefined
+  const run = isKept ? { number: runNumberOf(ended.record) + 1, atMs: record.atMs } : record.run
+  return {
+    expect: [
+      { is: 'not-open', path },
+      { is: 'unchanged', run: ended },
+    ],
+    changes: [
+      { do: 'start', path, record: { ...record, run }, replacesEnded: true },
+      ...(whole === undefined ? [] : await keepPeriod(runs, whole, undefined, options)),
+    ],
+  }
+}
+
+/** `undefined`: it is not kept. */
+export async function readPeriod(runs: RunStore, path: string, run: number): Promise<RunRecord | undefined> {
+  const first = (await runs.reply(idOf(path, run, 0)))?.value
+  if (first === undefined) return undefined
+  let text = first.slice(first.indexOf(' ') + 1)
+  for (let part = 1; part < Number.parseInt(first, 10); part++) {
+    const value = (await runs.reply(idOf(path, run, part)))?.value
+    if (value === undefined) return undefined
+    text += value
+  }
+  return JSON.parse(text) as RunRecord
+}
+
+/** The numbers of the kept runs. Those of an earlier life of the id may lie beyond `current`. */
+export async function* keptPeriods(runs: RunStore, path: string, current: number): AsyncGenerator<number> {
+  for (let from = 1, hasMore = true; hasMore; from += readsAtOnce) {
+    const numbers = Array.from({ length: readsAtOnce }, (_, i) => from + i)
+    const found = await Promise.all(
+      numbers.map(async (run) => ((await runs.reply(idOf(path, run, 0))) ? [run] : [])),
+    )
+    yield* found.flat()
+    hasMore = found.flat().length > 0 || from + readsAtOnce < current
+  }
+}
+
+/** Last part first, so that a repeat finds the rest. */
+export async function erasePeriod(
+  runs: RunStore,
+  path: string,
+  run: number,
+  options: CallOptions,
+): Promise<void> {
+  let count = 1
+  while ((await runs.reply(idOf(path, run, count))) !== undefined) count += 1
+  while (count-- > 0)
+    await runs.commit({ changes: [{ do: 'erase-reply', id: idOf(path, run, count) }] }, options)
+}
