@@ -1,7 +1,8 @@
+import { RetryGate } from '../../core/admission/retry-gate.ts'
 import { backoffMs } from '../../core/base/backoff.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { type ErrorCode, isAlthingError } from '../../core/contracts/errors.ts'
-import { pause } from '../../core/contracts/waiting.ts'
+import { keepingAlive, pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 
 export const outagePauses = { minMs: 50, maxMs: 2_000 }
@@ -30,7 +31,7 @@ export async function throughOutages<T>(
   const endMs = world.clock.monotonicMs() + timeoutMs
   for (let failures = 0; ; failures++) {
     try {
-      return await call()
+      return await (failures === 0 ? call() : keepingAlive(world, RetryGate.of(world).repeat(call, signal)))
     } catch (error) {
       if (signal.aborted || !isOutage(error) || world.clock.monotonicMs() > endMs) throw error
       reportFailure(world, 'a call to a topic failed; retrying', error)

@@ -1,3 +1,4 @@
+import { RetryGate } from '../admission/retry-gate.ts'
 import { reportFailure } from '../contracts/background-failure.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import { isStoreFull } from '../contracts/store-reserve.ts'
@@ -29,10 +30,13 @@ function repeat<T>(
   call: () => Promise<T>,
   mayPass: (error: unknown) => boolean,
 ): Promise<T> {
+  let hasFailed = false
   const mayRepeat = (error: unknown): boolean => {
     if (!mayPass(error)) return false
+    hasFailed = true
     reportFailure(world, 'a call to the store failed; retrying', error)
     return true
   }
-  return retry(world, call, { timeoutMs: Infinity, backoff, mayRepeat, signal })
+  const attempt = (): Promise<T> => (hasFailed ? RetryGate.of(world).repeat(call, signal) : call())
+  return retry(world, attempt, { timeoutMs: Infinity, backoff, mayRepeat, signal })
 }

@@ -1,3 +1,4 @@
+import { Slots } from '../../../core/admission/slots.ts'
 import { staleToken } from '../../../core/block/fencing.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { digestOf } from '../../../core/block/digest.ts'
@@ -40,12 +41,16 @@ const idCheckMs = 30_000
 /** A run tells only its own parent of its end. Others look again after a share of the time that they have waited. */
 const joinChecks = { minMs: 250, maxMs: 300_000, share: 0.1 }
 
+/** A fan-out starts or cancels this many children at a time, so other runs' commits never wait behind more. */
+const maxCalls = 128
+
 /** Starts and cancels the children of a workflow. A child's end and its signal to the parent are one commit. */
 export class Children {
   readonly #execution: Execution
   readonly #starting = new WeakMap<StepRecord, Promise<IdInUse | void>>()
   /** What makes each step that waits for an id look again, with the path of that id. */
   readonly #checks = new Map<() => void, string | undefined>()
+  #slots: Slots | undefined
 
   constructor(execution: Execution) {
     this.#execution = execution
@@ -95,9 +100,9 @@ export class Children {
       await this.#starting.get(step)
       // Otherwise a replay would not know the reason, and take the child's rollback for a failure.
       await journal.save()
-      const rollsBack = await journal.throughOutage(() => cancelChild(journal.parts, child))
+      const rollsBack = await this.#inTurn(() => cancelChild(journal.parts, child))
       if (rollsBack !== undefined) return lifecycle.moveChild(step, { state: 'cancelled', rollsBack })
-      const end = await journal.throughOutage(() => journal.parts.runs.signal(journal.path, child.mail))
+      const end = await this.#inTurn(() => journal.parts.runs.signal(journal.path, child.mail))
       if (end === undefined) return lifecycle.moveChild(step, { state: 'ended', rollsBack: true })
       lifecycle.moveChild(step, { state: 'cancelled', rollsBack: end.error !== undefined })
     }
@@ -144,7 +149,7 @@ export class Children {
       lineage: lineageOf(parent, step),
     }
     try {
-      const result = await execution.journal.throughOutage(() => this.#store(step, { ...record, ...family }))
+      const result = await this.#inTurn(() => this.#store(step, { ...record, ...family }))
       if (typeof result === 'object') return 'checkInMs' in result ? result : this.#join(step, result)
       lifecycle.moveChild(step, { state: result === undefined ? 'started' : 'ended' })
       if (result === undefined) return
@@ -154,6 +159,19 @@ export class Children {
       if (!isAlthingError(error, 'conflict')) throw error
       const cause = storedError(execution.setting, error)
       lifecycle.failChild(step, { ...execution.failureOf(error), cause })
+    }
+  }
+
+  async #inTurn<T>(call: () => Promise<T>): Promise<T> {
+    const { journal, scheduler } = this.#execution
+    const [slots, { over }] = [(this.#slots ??= new Slots(maxCalls)), scheduler]
+    const turn = slots.enter()
+    try {
+      if (turn !== undefined) await turn
+      if (turn !== undefined && over.fired !== undefined) throw over.fired.reason
+      return await journal.throughOutage(call)
+    } finally {
+      slots.leave()
     }
   }
 
