@@ -107,6 +107,8 @@ export interface MailRecord {
   readonly id: string
   readonly method: string
   readonly input?: unknown
+  /** The user's key, which calls share. Hosts before 0.7 ignore it. */
+  readonly key?: string | undefined
   /** The sender. A failing tell delays only later ones with the same sender and receiver. */
   readonly from?: string
   /** It replays a timer, so it is retried if its method throws. */

@@ -45,6 +45,8 @@ export interface Request {
   readonly mailKey?: string
   /** For a tell or timer: the request that records this failure, and runs next. Without one, it is retried. */
   readonly afterFailure?: ((error: unknown, isStopped: boolean) => Request | undefined) | undefined
+  /** For a tell with a key: the request that only consumes it, because a call has done its work. */
+  readonly asRepeat?: (() => Request) | undefined
   /** For a tell: how many tells in a row have carried its trace. */
   readonly hops?: number | undefined
   /** Its span, if the caller is traced. */

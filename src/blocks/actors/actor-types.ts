@@ -288,7 +288,7 @@ export interface ActorCallOptions {
 
 /** Options for a one-way call. */
 export interface ActorTellOptions extends CallOptions {
-  /** An idempotency key. Repeats to the same actor and method are ignored for `keepKeysFor`, or one day. */
+  /** An idempotency key, which calls share. Repeats to the same actor and method are ignored for `keepKeysFor`, or one day. */
   readonly key?: string
 }
 

@@ -5,7 +5,7 @@ import type { Duration } from '../../core/base/duration.ts'
  * commit with the state, and reads include the current call's changes. Items are JSON.
  */
 export interface ActorList<Item> {
-  /** Appends items. The cost does not depend on the length of the list. */
+  /** Appends items, of up to 32 MiB. The cost does not depend on the length of the list. */
   push(...items: readonly Item[]): void
   /** Returns the number of items. */
   length(): Promise<number>

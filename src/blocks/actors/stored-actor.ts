@@ -14,6 +14,7 @@ import { builtIn } from './actor-parts.ts'
 import type { ActorTimer } from './collection-types.ts'
 import { viewOf } from './directory.ts'
 import { type HomeAccess, kvsOf, Locator } from './homes/locator.ts'
+import { referenceIn } from './methods/large-items.ts'
 import { workEntries, type WorkEntry } from './methods/owned-work.ts'
 
 /** One actor as the store has it. */
@@ -160,11 +161,16 @@ export async function readEntries(
     )
     const entries = kvs.map(({ key, value }) => ({
       key: each === 'list' ? String(Number.parseInt(key, 36)) : key,
-      json: textFromBytes(value),
+      json: shownJson(value),
     }))
     if (entries.length > 0) return { entries, next: more ? kvs.at(-1)?.key : undefined }
   }
   return { entries: [] }
+}
+
+function shownJson(value: Uint8Array): string {
+  const reference = referenceIn(value)
+  return reference ? `"(an item of ${reference[1]} bytes)"` : textFromBytes(value)
 }
 
 export async function readWork(access: HomeAccess, page: ActorPage, call: CallOptions) {

@@ -89,7 +89,20 @@ export function sharedJsonParser(world: Pick<World, 'compatibility'>): (text: st
 
 /** For state that lives on in memory, and must be the same when it is loaded. Refuses a `Date` too. */
 export function unchangedJson(field: string, value: unknown, dialect: JsonDialect = 'internal'): string {
-  return checkedJson(field, value, dialect, () => false)
+  return checkedJson(field, value, dialect, (misfit) => isKeptBigint(misfit, dialect))
+}
+
+/** As {@link unchangedJson}, for a value that is not frozen. So it can hold the bytes and typed arrays that come back as such. */
+export function itemJson(field: string, value: unknown, dialect: JsonDialect): string {
+  return checkedJson(field, value, dialect, (misfit) => {
+    const { kind, part } = misfit
+    if (kind !== 'converted' || !ArrayBuffer.isView(part)) return isKeptBigint(misfit, dialect)
+    return ArrayBuffer.isView(parseExactJson(exactJson(part, dialect)))
+  })
+}
+
+function isKeptBigint({ kind }: Misfit, dialect: JsonDialect): boolean {
+  return kind === 'small-bigint' && /^(internal|dated)/.test(dialect)
 }
 
 /**

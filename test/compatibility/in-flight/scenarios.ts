@@ -4,6 +4,7 @@ import { keptDates } from './dates.ts'
 import { erasure } from './erasure.ts'
 import { keptTypes } from './kept-types.ts'
 import { liveDeltas, liveOutput, liveParts } from './live-output.ts'
+import { largeItemsAndTellKeys } from './large-items.ts'
 import { ownedWork } from './owned-work.ts'
 import * as queues from './queues.ts'
 import * as safeDefaults from './safe-defaults.ts'
@@ -38,6 +39,7 @@ export const scenarios: Scenarios = {
   keptDates,
   keptTypes,
   liveDeltas,
+  largeItemsAndTellKeys,
   liveOutput,
   liveParts,
   openTurn,

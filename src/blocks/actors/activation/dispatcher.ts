@@ -9,6 +9,7 @@ import { isLongCall, keptKeyOf, KeptResults } from '../receipts/kept-keys.ts'
 import { isReference, joinedResult } from '../receipts/large-results.ts'
 import { outcomeName, recordedAnswer } from '../receipts/outcomes.ts'
 import { receiptName } from '../receipts/receipts.ts'
+import { isOfTell } from '../receipts/tell-results.ts'
 import { servesReaders } from './activation-phases.ts'
 import type { Activation } from './activation.ts'
 import { cancel, stopForDestroy } from './cancellation.ts'
@@ -16,6 +17,7 @@ import { Mailboxes } from './mailboxes.ts'
 import { Scheduler } from './scheduler.ts'
 
 const builtInMark = builtIn.cancel.charCodeAt(0)
+const recallPollMs = 20
 
 /** Takes a request to its actor's next attempt: past admission, the mailbox, and the check whether it has run before. */
 export class Dispatcher {
@@ -135,13 +137,16 @@ export class Dispatcher {
 
   #runOnce(actor: Activation, request: Request, isLookedUp: boolean): void {
     const { partition } = actor
+    // Calls wait for the former owners' receipts before they get here.
+    if (request.mailKey !== undefined && partition.phase === 'recovering')
+      return this.#lookUp(actor, request, () => this.#silo.pause(recallPollMs), isLookedUp)
     for (const name of request.isRepeat
       ? [outcomeName(request), receiptName(request)]
       : [receiptName(request)]) {
       const text = partition.receipts.get(name)
       if (text !== undefined && isReference(text))
         return this.#lookUp(actor, request, () => this.#whole(partition, text), isLookedUp)
-      if (text !== undefined) return this.#silo.writer.answer(actor, recordedAnswer(request, text))
+      if (text !== undefined) return this.#repeat(actor, request, text)
       const unread = partition.receipts.unreadWith(name)
       if (unread !== undefined) return this.#lookUp(actor, request, () => unread.read(), isLookedUp)
     }
@@ -149,6 +154,14 @@ export class Dispatcher {
     const keptKey = isNew ? undefined : keptKeyOf(this.#silo.kind, request)
     if (keptKey === undefined) this.#silo.attempts.start(actor, request, false)
     else this.#lookUp(actor, request, () => this.#keptResult(partition, keptKey), true)
+  }
+
+  /** `text` is the result that the request's key or serial number already has. */
+  #repeat(actor: Activation, request: Request, text: string): void {
+    const { writer, attempts, lease } = this.#silo
+    if (request.asRepeat === undefined) writer.answer(actor, recordedAnswer(request, text))
+    else if (!actor.partition.isOpen || !lease.isValid) request.again(false)
+    else attempts.start(actor, isOfTell(text) ? request : request.asRepeat(), false)
   }
 
   async #keptResult(partition: Partition, key: string): Promise<string | undefined> {
@@ -163,7 +176,7 @@ export class Dispatcher {
 
   /** The actor is busy meanwhile, so no call overtakes this one or stores the same key. */
   #lookUp(actor: Activation, request: Request, find: () => Promise<unknown>, isLookedUp: boolean): void {
-    const { catalog, attempts, writer } = this.#silo
+    const { catalog, attempts } = this.#silo
     catalog.apply(actor, 'start')
     const attempt = attempts.add(actor, request)
     const end = (found: unknown, error?: unknown): void => {
@@ -171,7 +184,7 @@ export class Dispatcher {
       catalog.apply(actor, 'finish')
       if (request.deadlineMs <= this.#silo.nowMs) request.again(false)
       else if (error !== undefined) request.refuse(error)
-      else if (typeof found === 'string') writer.answer(actor, recordedAnswer(request, found))
+      else if (typeof found === 'string') this.#repeat(actor, request, found)
       else this.#run(actor, request, isLookedUp)
       this.runQueued(actor)
     }

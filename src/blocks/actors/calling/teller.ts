@@ -40,14 +40,18 @@ export class Teller {
     const order = `${sortable(this.#lastMs)}.${sortable(++this.#count)}.${this.#name}`
     const checking = kind.checkInput(method, input)
     if (checking !== undefined) await checking
-    await this.store(record, order, options)
+    await this.store({ ...record, key: options.key }, order, options)
   }
 
   /** `order` is unique, and sorts the tells of one sender. */
   async store(record: MailRecord, order: string, { key, ...call }: ActorTellOptions): Promise<void> {
     const { world, kind } = this.#parts
     const { id, method } = record
-    const value = checkedValue('the input of tell()', messageJson('input', record, kind.dialect), storeLimits)
+    let json = messageJson('input', record, kind.dialect)
+    // A tell that fits only without its key goes without.
+    if (record.key !== undefined && Buffer.byteLength(json) > storeLimits.valueBytesMax)
+      json = messageJson('input', { ...record, key: undefined }, kind.dialect)
+    const value = checkedValue('the input of tell()', json, storeLimits)
     this.#partitions ??= await settlePartitions(this.#parts, call)
     const partition = partitionOf(id, this.#partitions)
     const put = { op: 'put', key: kind.keys.of('mail', partition, order), value } as const

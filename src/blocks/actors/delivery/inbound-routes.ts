@@ -19,10 +19,11 @@ export function tellLetter(silo: Silo, kv: KeyValue): Letter | undefined {
   if (typeof id !== 'string' || typeof method !== 'string') return undefined
   const notice = method === builtIn.ended ? (input as Notice) : undefined
   const deliver = (delivery: Delivery): void => {
-    const request = requestOf(silo, kv.key, record as MailRecord, delivery, (error, isStopped) => {
+    const consume = (): Request => failureRequest(silo, letter, delivery, () => {})
+    const afterFailure: Request['afterFailure'] = (error, isStopped) => {
       // Nothing else would tell the owner, so an ending is retried even after a cancellation.
       if (notice !== undefined) return undefined
-      if (isCancellation(error)) return failureRequest(silo, letter, delivery, () => {})
+      if (isCancellation(error)) return consume()
       const isRetried = isTimer || (record.isRetried === true && !kind.hasPolicy)
       if (isStopped || isRetried || (!kind.hasPlainTells && kind.retry.keeps(error))) return undefined
       const failed = (cause: unknown): void => {
@@ -30,7 +31,8 @@ export function tellLetter(silo: Silo, kv: KeyValue): Letter | undefined {
         delivery.failed(cause)
       }
       return failureRequest(silo, letter, { ...delivery, failed }, (turn) => discardTell(turn, letter, error))
-    })
+    }
+    const request = requestOf(silo, kv.key, record as MailRecord, delivery, afterFailure, consume)
     silo.dispatcher.deliver(request, delivery.partition)
   }
   const type = isTimer ? 'timer' : 'tell'
@@ -80,9 +82,10 @@ function failureRequest(silo: Silo, letter: Letter, delivery: Delivery, input: B
 function requestOf(
   silo: Silo,
   mailKey: string,
-  { id, method, input, hops, traceparent, isTimer }: MailRecord,
+  { id, method, input, key, hops, traceparent, isTimer }: MailRecord,
   delivery: Delivery,
   afterFailure: Request['afterFailure'],
+  asRepeat?: Request['asRepeat'],
 ): Request {
   const name = isTimer === true ? 'althing.actors.timer' : 'althing.actors.tell'
   const span = {
@@ -97,7 +100,9 @@ function requestOf(
     id,
     method,
     input,
-    key: undefined,
+    key,
+    keepsKey: true,
+    asRepeat,
     isRepeat: false,
     mailKey,
     hops,

@@ -2,8 +2,8 @@ import { textFromBytes } from '../../../core/base/bytes.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { jsonBytes } from '../../../core/base/json-bytes.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
-import type { KeyValue, RangeRequest } from '../../../core/contracts/store.ts'
-import { unchangedJson } from '../../../core/contracts/values.ts'
+import type { KeyValue, RangeRequest, StoreLimits } from '../../../core/contracts/store.ts'
+import { itemJson } from '../../../core/contracts/values.ts'
 import type { Activation } from '../activation/activation.ts'
 import type { Silo } from '../hosting/silo.ts'
 import type { Write } from '../storage/write.ts'
@@ -20,6 +20,8 @@ export interface DraftOwner {
   /** The changes so far. Throws if the method has lost its actor. */
   changes(): Write | undefined
 }
+
+type ValueLimit = Pick<StoreLimits, 'valueBytesMax'>
 
 const marks = { listed: 1, versioned: 2 }
 const maxReadBytes = 64 * 1024 * 1024
@@ -55,12 +57,12 @@ export class Draft {
     return this.#handles.get(name) as Handle
   }
 
-  encode(what: string, value: unknown): Uint8Array {
+  encode(what: string, value: unknown, limits: ValueLimit = this.silo.limits): Uint8Array {
     if (value === undefined)
       throw refusal('invalid-argument', `${what} is undefined; use a JSON value, such as null`, {
         field: what,
       })
-    return checkedValue(what, unchangedJson(what, value, this.silo.kind.dialect), this.silo.limits)
+    return checkedValue(what, itemJson(what, value, this.silo.kind.dialect), limits)
   }
 
   /** Also makes sure that listings find the actor. */
@@ -111,11 +113,7 @@ export class Draft {
       if ((this.actor.extras?.redoCount ?? 0) !== redoCount) return await this.read(request)
       kvs.push(...reply.kvs)
       for (const { key, value } of reply.kvs) bytes += key.length + value.length
-      if (bytes > maxReadBytes)
-        throw refusal(
-          'too-large',
-          `one read of a collection can return ${maxReadBytes} bytes; read a smaller range`,
-        )
+      checkReadBytes(bytes)
       const last = reply.kvs.at(-1)?.key
       if (!reply.more || last === undefined || kvs.length >= limit) return kvs
       range = order === 'descending' ? { ...range, end: last } : { ...range, key: `${last}\0` }
@@ -166,16 +164,20 @@ export class Draft {
   }
 }
 
-export function checkedValue(
-  what: string,
-  json: string,
-  limits: { readonly valueBytesMax: number },
-): Uint8Array {
+export function checkedValue(what: string, json: string, limits: ValueLimit): Uint8Array {
   const value = Buffer.from(json)
   if (value.length <= limits.valueBytesMax) return value
   throw refusal(
     'too-large',
     `${what} has ${value.length} bytes, but at most ${limits.valueBytesMax} are allowed`,
+  )
+}
+
+export function checkReadBytes(bytes: number): void {
+  if (bytes <= maxReadBytes) return
+  throw refusal(
+    'too-large',
+    `one read of a collection can return ${maxReadBytes} bytes; read a smaller range`,
   )
 }
 

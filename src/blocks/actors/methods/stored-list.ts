@@ -1,31 +1,44 @@
-import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import type { KeyValue } from '../../../core/contracts/store.ts'
 import { sortable } from '../actor-keys.ts'
 import type { ActorList } from '../collection-types.ts'
 import type { Write } from '../storage/write.ts'
-import { decode, type Draft, type Pending } from './draft.ts'
+import { checkReadBytes, decode, type Draft, type Pending } from './draft.ts'
+import { joinParts, maxLargeBytes, putParts, referenceIn } from './large-items.ts'
 
-/** The positions of the first item and of the next one to come. Positions are never reused. */
-type Bounds = readonly [first: number, next: number]
+/** The positions of the first item, of the next one to come, and of the last one in parts. Positions are never reused. */
+type Bounds = readonly [first: number, next: number, lastLarge?: number]
 
 /** A record with the bounds, and one key for each item. Every read names its exact range, so no engine scans the rest. */
 export class StoredList<Item> implements ActorList<Item>, Pending {
   readonly recordKey: string
   readonly #draft: Draft
   readonly #what: string
+  readonly #name: string
+  #largeBytes = 0
   #pushed: Uint8Array[] = []
   /** How many of the last stored items remain. */
   #kept = Infinity
 
   constructor(draft: Draft, name: string) {
     this.#draft = draft
+    this.#name = name
     this.#what = `the list '${name}'`
     this.recordKey = draft.key(`list\t${name}\t`)
   }
 
   push(...items: readonly Item[]): void {
-    const values = items.map((item) => this.#draft.encode(`an item of ${this.#what}`, item))
+    const limits = { valueBytesMax: maxLargeBytes }
+    const values = items.map((item) => this.#draft.encode(`an item of ${this.#what}`, item, limits))
+    const bytes = values.reduce(
+      (sum, each) => sum + (this.#isLarge(each) ? each.length : 0),
+      this.#largeBytes,
+    )
+    if (bytes > maxLargeBytes)
+      throw refusal('too-large', `one call can add ${maxLargeBytes} bytes to ${this.#what}, not ${bytes}`)
     this.#change()
+    this.#largeBytes = bytes
     this.#pushed.push(...values)
   }
 
@@ -61,17 +74,47 @@ export class StoredList<Item> implements ActorList<Item>, Pending {
     const range = { key: this.#keyAt(from), end: this.#keyAt(Math.min(to, next)) }
     const stored = range.key < range.end ? await this.#draft.read(range) : []
     const own = pushed.slice(Math.max(0, from - next), Math.max(0, to - next))
-    return [...stored.map(({ value }) => value), ...own].map((value) => decode<Item>(value))
+    return [...(await this.#whole(stored)), ...own].map((value) => decode<Item>(value))
   }
 
   apply(record: unknown, write: Write): void {
-    const [before, next] = (record ?? [0, 0]) as Bounds
+    const [before, next, large = -1] = (record ?? [0, 0]) as Bounds
     const first = Math.max(before, next - this.#kept)
     // Writes without ranges can be merged, which keeps a capped list fast.
     if (first === before + 1) write.put(this.#keyAt(before), undefined)
     else if (first > before) write.clear({ key: this.#keyAt(before), end: this.#keyAt(first) })
-    for (const [index, value] of this.#pushed.entries()) write.put(this.#keyAt(next + index), value)
-    this.#draft.putRecord(write, this.recordKey, [first, next + this.#pushed.length] satisfies Bounds)
+    if (first > before && large >= before) write.clear({ key: this.#partsAt(0), end: this.#partsAt(first) })
+    let [position, lastLarge] = [next, large]
+    for (const value of this.#pushed) {
+      const isLarge = this.#isLarge(value)
+      if (isLarge) lastLarge = position
+      const stored = isLarge ? putParts(this.#draft, write, this.#partsAt(position), value) : value
+      write.put(this.#keyAt(position++), stored)
+    }
+    const bounds: Bounds = lastLarge < first ? [first, position] : [first, position, lastLarge]
+    this.#draft.putRecord(write, this.recordKey, bounds)
+  }
+
+  async #whole(kvs: readonly KeyValue[]): Promise<Uint8Array[]> {
+    checkReadBytes(kvs.reduce((sum, { value }) => sum + (referenceIn(value)?.[1] ?? value.length), 0))
+    const values: Uint8Array[] = []
+    for (const { key, value } of kvs) {
+      const reference = referenceIn(value)
+      const position = reference && Number.parseInt(key.slice(this.recordKey.length), 36)
+      const whole = reference
+        ? await joinParts(this.#draft, this.#partsAt(position as number), reference)
+        : value
+      if (whole !== undefined) values.push(whole)
+    }
+    return values
+  }
+
+  #isLarge({ length }: Uint8Array): boolean {
+    return length > this.#draft.silo.limits.valueBytesMax
+  }
+
+  #partsAt(position: number): string {
+    return this.#draft.key(`parts\t${this.#name}\t${sortable(position)}`)
   }
 
   async #snapshot() {

@@ -7,6 +7,7 @@ import type { Request } from '../actor-parts.ts'
 import { type Answer, answerOf, type Size, type Write } from '../storage/write.ts'
 import { errorJson, errorOfWire, messageJson } from '../wire.ts'
 import { erasedResult } from './receipts.ts'
+import { toldNothing } from './tell-results.ts'
 import type { Setting } from '../../../core/contracts/call-options.ts'
 
 const erased = 'this call has run before, and its result was erased with the actor; use a new key'
@@ -38,6 +39,7 @@ export function recordOutcome(
 /** The answer to a repeat, from its receipt or its outcome. */
 export function recordedAnswer(request: Request, text: string): Answer {
   if (text === erasedResult) return answerOf(request, true, new AlthingError('not-found', erased))
+  if (text === toldNothing) return answerOf(request, false, undefined, '')
   if (text.startsWith(thrownMark)) return answerOf(request, true, errorOfWire(parseExactJson(text.slice(1))))
   return answerOf(request, false, text === '' ? undefined : parseExactJson(text), text)
 }

@@ -233,6 +233,8 @@ class ActorWorkload extends Workload {
       await pause(user.world, random.exponential(200))
       if (user.isStopping() || user.nowMs() - beganMs > repeatMsMax) return
       this.counts.repeats++
+      if (!change.fails && random.chance(0.3))
+        await tried(user, () => actors.tell(id, 'change', change, { key }))
     }
   }
 

@@ -51,6 +51,7 @@ export function withRedoLog(write: Write, silo: Silo, mailKey: string | undefine
   commit.put(log.key, jsonBytes(0))
   commit.put(stamp.key, jsonBytes(redoVersion))
   commit.copyReceipts(write)
+  commit.parts = write.parts
   const writes: [Write, ...Write[]] = [commit, ...stepsOf(actor, silo, changes, 0)]
   for (const each of writes) each.redoCommit = commit
   return writes

@@ -83,8 +83,10 @@ export class Write implements Size {
   /** How long its kept results must last, or 0 if it has none. */
   keepMs = 0
   isStored = false
-  /** It holds a part of the result of the next commit. */
+  /** It holds a part of a result or item of the next commit. */
   isPart = false
+  /** The parts of its large items, which are stored first. */
+  parts: Write[] | undefined
   /** For the commit and the steps of a redo log: the commit. */
   redoCommit: Write | undefined
   /** Of the transaction that stored it, unless the reply was lost. */

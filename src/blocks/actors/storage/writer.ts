@@ -12,6 +12,7 @@ import { indexKeyOf, keepMsOf, keptKeyOf } from '../receipts/kept-keys.ts'
 import { partsOfResult } from '../receipts/large-results.ts'
 import { outcomeName } from '../receipts/outcomes.ts'
 import { isErasable, receiptName } from '../receipts/receipts.ts'
+import { tellResult } from '../receipts/tell-results.ts'
 import { messageJson } from '../wire.ts'
 import { inTraceOf } from './batch-trace.ts'
 import { Batcher, type Beat, laneCount } from './batcher.ts'
@@ -82,20 +83,21 @@ export class Writer {
   /** Takes the changes of a call, with what keeps the call from running twice. Throws before it changes anything. */
   keep(write: Write, request: Request, value: unknown): Answer {
     const { receipts } = write.actor.partition
-    const json =
-      request.mailKey === undefined ? messageJson('the result', value, this.#silo.kind.dialect) : ''
-    const receipt = request.mailKey === undefined ? receiptName(request) : undefined
-    const { room } = this
-    const { kind } = this.#silo
+    const [{ room }, { kind }, { mailKey, key }] = [this, this.#silo, request]
+    let [json, receipt]: [string, string | undefined] = ['', undefined]
+    if (mailKey === undefined) json = messageJson('the result', value, kind.dialect)
+    else write.put(mailKey, undefined)
+    if (mailKey !== undefined && key !== undefined) json = tellResult(value, kind.dialect)
     const large = partsOfResult(kind, room, write, request, json)
     const stored = large?.reference ?? json
-    if (receipt === undefined) write.put(request.mailKey as string, undefined)
-    else write.addReceipt(receipt, stored)
+    // A receipt must not make a tell fail that fits without it.
+    if (mailKey === undefined || (key !== undefined && hasRoom(write, stored, room)))
+      write.addReceipt((receipt = receiptName(request)), stored)
     const writes = this.#split(write, request)
     const commit = writes[0]
     if (receipt !== undefined) receipts.set(receipt, json)
-    const keptKey = keptKeyOf(kind, request)
-    if (keptKey !== undefined) {
+    const keptKey = receipt && keptKeyOf(kind, request)
+    if (keptKey) {
       commit.putIfRoom(keptKey, Buffer.from(stored), room)
       if (isErasable(request.id, receiptName(request), json))
         commit.putIfRoom(indexKeyOf(kind, request.id, keptKey), new Uint8Array(), room)
@@ -162,6 +164,7 @@ export class Writer {
   /** Queues changes that need no receipt. */
   add(write: Write): void {
     const { actor } = write
+    if (write.parts !== undefined) for (const part of write.parts.splice(0)) this.add(part)
     write.fence = actor.extras?.fence
     const last = actor.lastWrite
     if (last?.mayAbsorb(write) === true && fitsBeside(last, write, this.room)) {
@@ -313,6 +316,11 @@ export class Writer {
     actor.lastWrite = undefined
     actor.partition.unstoredCount--
   }
+}
+
+/** A receipt's name has at most three parts of 256 characters. */
+function hasRoom({ bytes }: Write, result: string, room: Size): boolean {
+  return bytes + Buffer.byteLength(result) + 4_096 <= room.bytes
 }
 
 /** A full store may take such a write alone. */

@@ -1,0 +1,25 @@
+// A tell with a key leaves a receipt like a call, so that the two count once. Spaces after its JSON mark it as a tell's:
+// the sender has already dropped repeated tells, so one that arrives has a key that has expired, and must run.
+import { exactJson, type JsonDialect } from '../../../core/base/exact-json.ts'
+import { AlthingError } from '../../../core/contracts/errors.ts'
+import { maxPayloadBytes } from '../../../core/messages/bounded-json.ts'
+
+/** Hosts before 0.7 read it as `null`. */
+export const toldNothing = 'null  '
+
+const notKept = 'a tell with this key has run, and its result could not be stored; use a new key'
+
+export function isOfTell(text: string): boolean {
+  return text.endsWith(' ')
+}
+
+/** Usually nobody reads this result, so no value fails the tell or causes a warning. */
+export function tellResult(value: unknown, dialect: JsonDialect): string {
+  try {
+    const json = exactJson(value, dialect)
+    if (Buffer.byteLength(json) <= maxPayloadBytes) return json === '' ? toldNothing : `${json} `
+  } catch {
+    // It has a cycle, or a getter that throws.
+  }
+  return `!${JSON.stringify({ althing: new AlthingError('not-found', notKept).toJSON() })} `
+}
