@@ -16,7 +16,7 @@ test('a fan-out keeps few starts in flight, and all its children run', () =>
     })
     onTestFinished(() => spy.mockRestore())
     const { workflows } = new Althing(store, world, { compatibility: '0.7' })
-    const child = workflows.open('child', (_, index: number) => index)
+    const child = workflows.open('child', async (_, index: number) => index)
     const indexes = Array.from({ length: 200 }, (_, index) => index)
     const parent = workflows.open('parent', (workflow) =>
       Promise.all(indexes.map((index) => workflow.child(`child ${index}`, child, index))),
