@@ -7,6 +7,7 @@ import { keySegment } from '../../core/block/names.ts'
  *     direct/TO/MEMBER  likewise, its last requests and replies to one other program
  *     repliers/ID       the pattern that somebody replies to, on its lease
  *     exchanges/NAME    the kind of an exchange, and its bindings
+ *     chats/NAME/CHAT   the latest turn of a chat of althing/ai, on a lease
  *     live/             live streams: see live/live-records.ts
  */
 export const busPrefix = '/althing/bus/'
@@ -14,6 +15,7 @@ export const messagesPrefix = `${busPrefix}messages/`
 export const directPrefix = `${busPrefix}direct/`
 export const repliersPrefix = `${busPrefix}repliers/`
 export const exchangesPrefix = `${busPrefix}exchanges/`
+export const chatsPrefix = `${busPrefix}chats/`
 export const livePrefix = `${busPrefix}live/`
 export const liveHeadsPrefix = `${livePrefix}heads/`
 export const livePagesPrefix = `${livePrefix}pages/`

@@ -10,6 +10,7 @@ import {
 } from '../../../core/block/step-origin.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { KeyValue, LeaseGrant, Operation } from '../../../core/contracts/store.ts'
+import { firstChunks, type WithFirstChunks } from './live-extensions.ts'
 import { allChunks, pageWrites } from './live-pages.ts'
 import type { LiveParts } from './live-parts.ts'
 import {
@@ -30,7 +31,7 @@ import type { LiveOwner } from './live-types.ts'
 
 export interface Attempt {
   readonly key: string
-  readonly owner: LiveOwner & WithStepOrigin & WithStepLife
+  readonly owner: LiveOwner & WithStepOrigin & WithStepLife & WithFirstChunks
   readonly retentionMs: number
   readonly ends: boolean
   /** Set if it appends. */
@@ -101,10 +102,12 @@ export class LiveOpening {
     if (applied && former.state === 'ended') throw superseded()
     if (applied && stored) return { ...applied, revision: stored.modRevision }
     if (part === undefined && token !== undefined && token < (former?.token ?? 0)) throw superseded()
+    const first = owner[firstChunks]
+    if (first !== undefined && former?.state === 'ended') throw superseded()
     const base =
       part && stored
         ? await this.#keptOf(stored, part)
-        : await this.#copy([], { former: former?.id, parts: [] }, stored)
+        : await this.#copy(first?.map(textOf) ?? [], { former: former?.id, parts: [] }, stored)
     const { id, start, tail, lease, index } = base
     const [attempt, writer] = [(former?.attempt ?? 0) + 1, part && randomId(this.#parts.world)]
     const isHeld = former?.isHeld || undefined

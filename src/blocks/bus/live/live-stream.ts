@@ -14,6 +14,7 @@ import { oneOf } from '../../../core/contracts/one-of.ts'
 import type { CallOptions, Fence, WriteOptions } from '../../../core/contracts/store.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import { liveHeadsPrefix, livePagesPrefix } from '../bus-keys.ts'
+import { type LiveEncoder, ownEncoder, type WithOwnEncoder } from './live-extensions.ts'
 import { LiveFollower } from './live-follower.ts'
 import { leaseForRun } from './live-leases.ts'
 import type { Attempt } from './live-opening.ts'
@@ -291,7 +292,8 @@ export class LiveStream<Chunk = string> {
   }
 
   /** A route handler that was bound to `sse` gets the framework's `next` in place of options. */
-  #encoderOf(options: LiveResponseOptions | undefined): UiMessageEncoder | undefined {
+  #encoderOf(options: (LiveResponseOptions & WithOwnEncoder) | undefined): LiveEncoder | undefined {
+    if (options?.[ownEncoder] !== undefined) return options[ownEncoder]
     if (typeof options === 'object') checkOptionNames(this.#parts.world, options, ['format'], 'warn')
     const format = oneOf('format', options?.format ?? 'events', ['events', 'ai'])
     return format === 'ai' ? new UiMessageEncoder(this.name) : undefined

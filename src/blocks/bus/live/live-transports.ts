@@ -8,16 +8,16 @@ import { asAlthingError } from '../../../core/contracts/errors.ts'
 import { every } from '../../../core/contracts/every.ts'
 import { valueJson } from '../../../core/contracts/values.ts'
 import { untilAborted } from '../../../core/contracts/waiting.ts'
+import type { LiveEncoder } from './live-extensions.ts'
 import { LiveFollower } from './live-follower.ts'
 import type { LiveParts } from './live-parts.ts'
 import { type Cursor, cursorOf, endId } from './live-records.ts'
 import type { LiveEvent, LiveRequest, LiveSocket } from './live-types.ts'
-import type { UiMessageEncoder } from './ui-message-encoder.ts'
 
 type Events = readonly LiveEvent<unknown>[]
 
 interface Client {
-  readonly encoder?: UiMessageEncoder | undefined
+  readonly encoder?: LiveEncoder | undefined
   /** Returns a promise if the client must catch up before it gets more. */
   send(events: Events): Promise<void> | undefined
   heartbeat(): void
@@ -47,7 +47,7 @@ export async function sendSse(
   key: string,
   request: LiveRequest,
   response: ServerResponse,
-  encoder?: UiMessageEncoder,
+  encoder?: LiveEncoder,
 ): Promise<void> {
   const start = encoder ? fromStart : startOf(request)
   // The request's deadline may have answered it already.
@@ -77,7 +77,7 @@ export function sseResponse(
   parts: LiveParts,
   key: string,
   request: LiveRequest,
-  encoder?: UiMessageEncoder,
+  encoder?: LiveEncoder,
 ): Response {
   const start = encoder ? fromStart : startOf(request)
   if (start.status !== 200) return new Response(start.body, start)
@@ -181,7 +181,7 @@ function jsonOf(event: LiveEvent<unknown>): string {
   return valueJson('event', event, 'shared')
 }
 
-function sseText(events: Events, encoder: UiMessageEncoder | undefined): string {
+function sseText(events: Events, encoder: LiveEncoder | undefined): string {
   if (encoder) return events.map((event) => encoder.encode(event)).join('')
   return events.map((event) => `id: ${event.id}\ndata: ${jsonOf(event)}\n\n`).join('')
 }

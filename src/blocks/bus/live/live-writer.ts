@@ -18,6 +18,7 @@ import type { Compare, Operation } from '../../../core/contracts/store.ts'
 import { dialectFor, valueJson } from '../../../core/contracts/values.ts'
 import { settledWithin, untilAborted, untilFired } from '../../../core/contracts/waiting.ts'
 import type { Timer } from '../../../core/contracts/world.ts'
+import { firstChunks } from './live-extensions.ts'
 import { type Attempt, LiveOpening } from './live-opening.ts'
 import { maxInlineBytes, pageWrites } from './live-pages.ts'
 import type { LiveParts } from './live-parts.ts'
@@ -25,7 +26,7 @@ import { chunksField, expired, type Head, headIn, pageKey, superseded, withChunk
 import type { LiveOutput } from './live-types.ts'
 
 const maxChunkBytes = 2 * 1024 * 1024
-const maxAttemptBytes = 16 * 1024 * 1024
+export const maxAttemptBytes = 16 * 1024 * 1024
 /** Every write repeats the head's chunks, so pages start small. They grow to keep an attempt below 3,000 keys. */
 const pageBytes = { first: 512, growth: 4 }
 /** How long a failed attempt delays its error to tell the followers. */
@@ -139,7 +140,8 @@ export class LiveWriter {
     const text = valueJson('chunk', chunk, dialect === 'internal' ? 'quiet' : dialect)
     if (text === '') throw invalidArgument('chunk', chunk, 'a JSON value')
     const bytes = Buffer.byteLength(text)
-    if (bytes > maxChunkBytes) throw tooLarge('chunk', bytes, maxChunkBytes)
+    const isLimited = this.#attempt.owner[firstChunks] === undefined
+    if (isLimited && bytes > maxChunkBytes) throw tooLarge('chunk', bytes, maxChunkBytes)
     if (this.#totalBytes + bytes > maxAttemptBytes)
       throw tooLarge('output', this.#totalBytes + bytes, maxAttemptBytes)
     this.#totalBytes += bytes

@@ -88,6 +88,6 @@ export class UiMessageEncoder {
   }
 }
 
-function lineOf(chunk: object): string {
+export function lineOf(chunk: object): string {
   return `data: ${valueJson('chunk', chunk, 'shared')}\n\n`
 }

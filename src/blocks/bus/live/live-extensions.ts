@@ -1,0 +1,27 @@
+// What the bindings of agent frameworks may ask of a live stream, beyond its public options.
+import type { LiveEvent } from './live-types.ts'
+
+/**
+ * On the owner of an attempt that does not append: the chunks with which it starts, in the write that replaces the
+ * earlier attempt. Such an attempt never reopens an ended stream, and one of its chunks may fill the stream.
+ */
+export const firstChunks: unique symbol = Symbol.for('althing.live.firstChunks')
+
+export interface WithFirstChunks {
+  readonly [firstChunks]?: readonly unknown[]
+}
+
+/** In the options of a response: its own {@link LiveEncoder}. */
+export const ownEncoder: unique symbol = Symbol.for('althing.live.encoder')
+
+/** Turns a stream's events into the text of one response. */
+export interface LiveEncoder {
+  readonly isOver: boolean
+  encode(event: LiveEvent<unknown>): string
+  /** The last text of a response that ends before its stream. */
+  close(): string
+}
+
+export interface WithOwnEncoder {
+  readonly [ownEncoder]?: LiveEncoder
+}
