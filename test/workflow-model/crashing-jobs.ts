@@ -2,6 +2,7 @@ import type { KeyedJobs, Write } from '../../src/blocks/workflows/storage/keyed-
 import type { RunJob, Wake } from '../../src/blocks/workflows/storage/run-jobs.ts'
 import type { RunCommit } from '../../src/blocks/workflows/storage/run-store.ts'
 import type { TableJobs } from '../../src/blocks/workflows/storage/run-tables.ts'
+import { decorated } from '../../src/core/base/decorated.ts'
 import { AlthingError } from '../../src/core/contracts/errors.ts'
 import type { Store } from '../../src/core/contracts/store.ts'
 import type { Random } from '../../src/core/contracts/world.ts'
@@ -10,7 +11,20 @@ import type { VirtualLoop } from './virtual-loop.ts'
 interface Job extends Wake {
   attempt: number
   isDue: boolean
+  dueMs: number
   lost?: AbortController | undefined
+  client?: Client | undefined
+}
+
+/** One process. */
+export interface Client {
+  isCutOff: boolean
+}
+
+interface Worker {
+  readonly client: Client
+  readonly queue: string
+  handle(job: RunJob): Promise<void>
 }
 
 export interface JobHooks {
@@ -27,6 +41,9 @@ export interface JobHooks {
 }
 
 const outage = new AlthingError('unavailable', 'the store is away', { outcome: 'unknown' })
+const cutOff = new AlthingError('unavailable', 'this process is cut off', { outcome: 'none' })
+/** With the default `maxOutage`. */
+const leaseMs = 65_000
 
 /** The queue's contract without its leases, which would cost more than the workflows. The simulator tests the real queue. */
 export class CrashingJobs implements KeyedJobs, TableJobs {
@@ -35,7 +52,7 @@ export class CrashingJobs implements KeyedJobs, TableJobs {
   readonly #random: Random
   readonly #hooks: JobHooks
   readonly #jobs = new Set<Job>()
-  readonly #workers: ((job: RunJob) => Promise<void>)[] = []
+  #workers: Worker[] = []
   #ids = 0
   #commits = 0
   #isDraining = false
@@ -74,7 +91,7 @@ export class CrashingJobs implements KeyedJobs, TableJobs {
   add(wake: Wake | undefined): void {
     if (wake === undefined) return
     this.#hooks.onJob(wake)
-    const job = { ...wake, attempt: 0, isDue: false }
+    const job = { ...wake, attempt: 0, isDue: false, dueMs: this.#loop.wallMs() + (wake.delayMs ?? 0) }
     this.#jobs.add(job)
     this.#schedule(job, wake.delayMs ?? 0)
   }
@@ -87,13 +104,60 @@ export class CrashingJobs implements KeyedJobs, TableJobs {
     this.crash()
   }
 
-  work(_queue: string, _concurrency: number, handle: (job: RunJob) => Promise<void>): void {
-    this.#workers.push(handle)
+  work(
+    queue: string,
+    _concurrency: number,
+    handle: Worker['handle'],
+    _store?: unknown,
+    client = { isCutOff: false },
+  ): void {
+    this.#workers.push({ client, queue, handle })
+    this.#startDue()
+  }
+
+  /** The store and the queue as one process reaches them. */
+  reachedBy(client: Client): { readonly store: Store; readonly jobs: KeyedJobs } {
+    const reach = <T>(call: () => Promise<T>): Promise<T> =>
+      client.isCutOff ? Promise.reject(cutOff) : call()
+    const store = decorated<Store>(this.#store, {
+      txn: (...args) => reach(() => this.#store.txn(...args)),
+      range: (...args) => reach(() => this.#store.range(...args)),
+    })
+    const jobs = decorated<CrashingJobs>(this, {
+      write: (...args) => reach(() => this.write(...args)),
+      advancing: (...args) => reach(() => this.advancing(...args)),
+      work: (queue, concurrency, handle) => this.work(queue, concurrency, handle, undefined, client),
+      close: async () => void (this.#workers = this.#workers.filter((each) => each.client !== client)),
+    })
+    return { store, jobs }
+  }
+
+  /** Its steps go on, and it loses its jobs if its lease ends meanwhile. */
+  async cutOff(client: Client, forMs: number): Promise<void> {
+    client.isCutOff = true
+    await this.#loop.sleep(Math.min(forMs, leaseMs))
+    for (const job of forMs > leaseMs ? this.#jobs : []) if (job.client === client) job.lost?.abort(cutOff)
+    await this.#loop.sleep(Math.max(0, forMs - leaseMs))
+    client.isCutOff = false
+    this.#startDue()
+  }
+
+  get isIdle(): boolean {
+    return [...this.#jobs].every(({ lost }) => lost === undefined)
+  }
+
+  /** Returns what puts these jobs back in place of all others. Call both while it is idle. */
+  backUp(): () => void {
+    const saved = [...this.#jobs].map((job) => ({ ...job }))
+    return () => {
+      this.#jobs.clear()
+      for (const job of saved) this.add({ ...job, delayMs: Math.max(0, job.dueMs - this.#loop.wallMs()) })
+    }
   }
 
   /** Ends a rolling deploy. */
   keepFirstWorker(): void {
-    this.#workers.length = 1
+    this.#workers = this.#workers.slice(0, 1)
   }
 
   committing<Outcome>(write: Write, commit: () => Promise<Outcome>): Promise<Outcome> {
@@ -163,10 +227,16 @@ export class CrashingJobs implements KeyedJobs, TableJobs {
     const active = new Set([...this.#jobs].filter(({ lost }) => lost !== undefined).map(({ path }) => path))
     this.#isDraining &&= active.size > 0
     for (const job of this.#jobs) {
-      if (this.#isDraining || !job.isDue || active.has(job.path)) continue
+      if (this.#isDraining || !job.isDue || active.has(job.path) || this.#workersFor(job).length === 0)
+        continue
       active.add(job.path)
       void this.#run(job)
     }
+  }
+
+  #workersFor({ queue, isStartTimer }: Job): Worker[] {
+    const able = isStartTimer === true ? this.#workers.slice(0, this.#hooks.currentWorkers) : this.#workers
+    return able.filter((each) => each.queue === queue && !each.client.isCutOff)
   }
 
   async #run(job: Job): Promise<void> {
@@ -174,8 +244,11 @@ export class CrashingJobs implements KeyedJobs, TableJobs {
     job.lost = new AbortController()
     const { revision: token } = await this.#store.txn({ then: [{ op: 'put', key, value: new Uint8Array() }] })
     try {
-      const workers = job.isStartTimer === true ? this.#hooks.currentWorkers : Infinity
-      await this.#workers[Math.floor(this.#random.float() * Math.min(workers, this.#workers.length))]?.({
+      const workers = this.#workersFor(job)
+      const worker = workers[Math.floor(this.#random.float() * workers.length)]
+      if (worker === undefined) throw cutOff
+      job.client = worker.client
+      await worker.handle({
         id: job.id,
         data: job.path,
         attempt: ++job.attempt,

@@ -12,6 +12,7 @@ import {
 } from './program.ts'
 import type { VirtualLoop } from './virtual-loop.ts'
 import type { Operator } from './operator.ts'
+import { hourMs, type Trouble } from './trouble.ts'
 
 export interface Deployment {
   readonly ledger: Ledger
@@ -20,6 +21,7 @@ export interface Deployment {
   /** By the name of the child, which is its input. */
   readonly flows: Map<string, Flow>
   readonly release: number
+  readonly trouble: Trouble | undefined
   readonly operator: Operator | undefined
   /** With these, every second wait is for a token. */
   readonly answers: Answers | undefined
@@ -34,7 +36,10 @@ export class Interpreter {
   readonly #uuid: string
   readonly #run: Run
   readonly #tokens = new Map<Leaf, WorkflowToken>()
+  /** The calls whose failure is a verdict. */
+  readonly #limited = new Set<unknown>()
   #isRoot = false
+  #hasCalled = false
 
   constructor(saga: WorkflowContext, deployment: Deployment) {
     this.#saga = saga
@@ -44,9 +49,17 @@ export class Interpreter {
     this.#run = deployment.ledger.execute(saga.id, this.#uuid)
   }
 
-  async run({ body, isFinal, resultChars }: Flow, isRoot: boolean): Promise<string> {
+  async run({ body, isFinal, resultChars, timeout }: Flow, isRoot: boolean): Promise<string> {
+    const run = this.#at.ledger.runs.get(this.#uuid) as Run
     this.#isRoot = isRoot
-    await this.#nodes(body)
+    run.hasTimeout = timeout !== undefined
+    try {
+      await this.#nodes(body)
+    } catch (error) {
+      const { message, details } = error as Error & { readonly details?: { readonly step?: string } }
+      run.hasVerdict ||= message === 'gave up' || this.#limited.has(details?.step?.replace(/#\d+$/, ''))
+      throw error
+    }
     if (isFinal) {
       await this.#saga.pointOfNoReturn()
       await this.#saga.sleep('final', 10)
@@ -81,6 +94,8 @@ export class Interpreter {
         return release === lastRelease && saga.patched(node.step.name) && (await this.#node(node.step))
       case 'misuse':
         return await saga.step('misuse', () => {}, release === lastRelease ? {} : ({ tries: 1 } as object))
+      case 'bug':
+        return this.#meetBug(this.#hasCalled ? 'bug between steps' : 'bug before the first step')
       case 'throw':
         throw new Error('gave up')
       default:
@@ -98,6 +113,28 @@ export class Interpreter {
     if (compensateLosers) for (const { name } of members) ledger.entry(this.#run, name).mayLose = true
     const { name: winner } = await this.#saga.race(calls, { compensateLosers })
     this.#use(winner)
+  }
+
+  #meetBug(where: string): void {
+    if (this.#at.release === lastRelease) return
+    this.#at.ledger.troubles.add(where)
+    throw new TypeError(where)
+  }
+
+  #meetOutage({ attempt }: RunningStep): void {
+    const { ledger, loop, trouble } = this.#at
+    if (loop.monotonicMs() >= (trouble?.outageMs ?? 0)) {
+      if (attempt > 10) ledger.troubles.add(loop.monotonicMs() > 24 * hourMs ? 'outage of days' : 'outage')
+      return
+    }
+    throw Object.assign(new Error('the provider is down'), { status: 503 })
+  }
+
+  /** The default pauses would take a thousand attempts through an outage of days. */
+  #retriesOf({ trouble }: StepNode): object {
+    if (trouble === undefined) return { attempts: 2 }
+    const isLong = trouble === 'outage' && (this.#at.trouble?.outageMs ?? 0) > hourMs
+    return isLong ? { backoff: { first: '1s', max: '12h' } } : {}
   }
 
   #needsToken({ type, name }: Leaf): boolean {
@@ -120,8 +157,15 @@ export class Interpreter {
 
   #call(node: Leaf): Promise<unknown> {
     const [saga, { name }] = [this.#saga, node]
+    this.#hasCalled = true
+    if (node.type !== 'step' || node.trouble === undefined || node.outcome === 'refuses')
+      this.#limited.add(node.type === 'wait' && !this.#tokens.has(node) ? 'event' : name)
     if (node.type === 'step') {
-      const options = { attempts: 2, timeout: node.timeout, compensate: this.#compensation(node) }
+      const options = {
+        ...this.#retriesOf(node),
+        timeout: node.timeout,
+        compensate: this.#compensation(node),
+      }
       const values = `${saga.uuid()} at ${saga.now()}`
       const step = saga.step(name, (context) => this.#work(node, context).then(() => values), options)
       const rule = 'a replay gives the values of the first run'
@@ -143,11 +187,13 @@ export class Interpreter {
     return saga.child(name, this.#at.handle, name, options)
   }
 
-  #compensation({ name, undoFrom }: StepNode | ChildNode): (() => void) | undefined {
+  #compensation(node: StepNode | ChildNode): (() => void) | undefined {
+    const { name, undoFrom } = node
     this.#at.ledger.entry(this.#run, name).lackedUndo ||= this.#at.release < undoFrom
     if (this.#at.release < undoFrom) return undefined
     this.#run.undoable.add(name)
     return () => {
+      if (node.type === 'step' && node.trouble === 'undo-bug') this.#meetBug('bug in a compensation')
       this.#at.operator?.undid(this.#saga.id, name, `${this.#uuid}.${name}`)
       Object.assign(this.#enter(name), { isApplied: false, wasUndone: true })
     }
@@ -159,7 +205,8 @@ export class Interpreter {
     return entry
   }
 
-  async #work({ name, ms, outcome: faulty, obeysSignal }: StepNode, context: RunningStep): Promise<string> {
+  async #work(node: StepNode, context: RunningStep): Promise<string> {
+    const { name, ms, outcome: faulty, obeysSignal, trouble } = node
     const { ledger, loop, reject, operator } = this.#at
     this.#works()
     const outcome = operator?.hasFixed === true ? 'ok' : faulty
@@ -167,6 +214,8 @@ export class Interpreter {
     const [entry, { crashes }] = [this.#enter(name), ledger]
     this.#saga.uuid()
     entry.wasCalled = true
+    if (trouble === 'bug') this.#meetBug('bug in a step')
+    if (trouble === 'outage') this.#meetOutage(context)
     entry.mayBeAbandoned ||= ms === stubbornMs
     entry.running += 1
     ledger.running += 1

@@ -22,6 +22,9 @@ export interface Run {
   used: Set<string>
   undoable: Set<string>
   end?: WorkflowHistory
+  /** Its function has thrown an error of its own, or passed on a `reject`, a limit that it set, or a child's failure. */
+  hasVerdict?: boolean
+  hasTimeout?: boolean
 }
 
 export interface Violation {
@@ -50,7 +53,12 @@ export class Ledger {
   /** The wall time before which the root may not begin. */
   dueMs = 0
   hasRootRun = false
+  wasCancelled = false
   crashes = 0
+  /** A worker was cut off, which may lose results as a crash does. */
+  wasCut = false
+  /** The kinds of trouble that runs have met. */
+  readonly troubles = new Set<string>()
   running = 0
 
   /** Begins an execution of a run's function. */
@@ -106,6 +114,7 @@ export class Ledger {
     for (const { error } of ends)
       if (error !== undefined)
         this.expect(usersReasons.test(error), `only the user's reasons roll back (${kindOf(error)})`, error)
+    for (const run of this.runs.values()) this.#checkVerdict(run)
     for (const run of this.runs.values())
       for (const [name, entry] of run.entries) this.#checkEntry(run, name, entry)
     this.#checkSignals(ends)
@@ -127,6 +136,28 @@ export class Ledger {
         `${name} of ${id}`,
       )
     }
+  }
+
+  #checkVerdict({ end, hasVerdict, hasTimeout }: Run): void {
+    if (end === undefined || end.state === 'completed') return
+    const [uuid = '', name = ''] = end.id.split('.')
+    const parent = this.runs.get(uuid)
+    const verdicts: Record<string, boolean | undefined> = {
+      'it was cancelled': this.wasCancelled,
+      'its time was up': hasTimeout,
+      'its parent cancelled it':
+        parent?.end?.state === 'aborted' || parent?.entries.get(name)?.mayBeAbandoned,
+    }
+    const isDue = (end.error ?? '') in verdicts ? verdicts[end.error ?? ''] : hasVerdict
+    this.expect(
+      isDue === true,
+      'without a verdict, no run ends other than completed',
+      `${end.id}: ${end.error}`,
+    )
+  }
+
+  get #wasInterrupted(): boolean {
+    return this.crashes > 0 || this.wasCut
   }
 
   #checkSignals(ends: readonly WorkflowHistory[]): void {
@@ -171,10 +202,10 @@ export class Ledger {
     const isSettled = end.steps.every((step) => step.outcome !== undefined)
     if (isLoser && isApplied && isSettled && entry.lackedUndo !== true)
       expect(reason === 'unfinished', 'a race compensates its losers')
-    expect(entry.wasCalled || this.crashes > 0 || !wasUndone, 'a step that never ran is not compensated')
+    expect(entry.wasCalled || this.#wasInterrupted || !wasUndone, 'a step that never ran is not compensated')
     if (end.state === 'aborted' && isApplied && undoable.has(name))
       expect(
-        wasUndone || (reason === 'unfinished' && this.crashes > 0),
+        wasUndone || (reason === 'unfinished' && this.#wasInterrupted),
         'a rollback runs every compensation that the code has',
       )
   }

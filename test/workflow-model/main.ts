@@ -61,7 +61,7 @@ for (let seed = first; seed < first + programs; seed++) {
     faults.get(rule)?.seeds.add(seed)
   }
   if (programs > 1) continue
-  console.log(JSON.stringify(program), [...ledger.actions])
+  console.log(JSON.stringify(program), [...ledger.actions, ...ledger.troubles])
   for (const { end } of ledger.runs.values())
     console.log(
       JSON.stringify(end, (key, value: unknown) =>

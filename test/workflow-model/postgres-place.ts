@@ -3,7 +3,7 @@
 import { tmpdir } from 'node:os'
 import { declaredAdapters } from '../../src/blocks/declared-adapters.ts'
 import { runFormat } from '../../src/blocks/workflows/adapters/postgres/run-format.ts'
-import { signalKinds } from '../../src/blocks/workflows/adapters/postgres/sql/tables.ts'
+import { dataTables, signalKinds } from '../../src/blocks/workflows/adapters/postgres/sql/tables.ts'
 import { withRunLevel } from '../../src/blocks/workflows/adapters/leveled/run-level.ts'
 import { type RunFormat, type RunTables, runFormatOf } from '../../src/blocks/workflows/storage/run-tables.ts'
 import { moveAllRuns } from '../../src/blocks/workflows/adapters/leveled/upgrade-runs.ts'
@@ -80,6 +80,25 @@ export class PostgresPlace {
   async tablesWithRuns(): Promise<string[]> {
     const each = runTables.map((table) => `select '${table}' as name from althing.${table}`)
     return (await this.#query(each.join(' union '))).map((row) => row['name'] as string)
+  }
+
+  /** Returns what puts the rows back. */
+  async backUp(): Promise<() => Promise<unknown>> {
+    const each = (statement: (table: string) => string): string => dataTables.map(statement).join(';')
+    await this.#query(
+      each(
+        (table) => `drop table if exists old_${table}; create table old_${table} as table althing.${table}`,
+      ),
+    )
+    return () =>
+      this.#query(
+        each((table) => `delete from althing.${table}; insert into althing.${table} table old_${table}`),
+      )
+  }
+
+  async rows(): Promise<string[]> {
+    const each = dataTables.map((table) => `select t::text as text from althing.${table} t`)
+    return (await this.#query(each.join(' union all '))).map((row) => row['text'] as string)
   }
 
   endProgram(): Promise<void> {

@@ -11,6 +11,8 @@ export interface StepNode {
   readonly timeout: number | undefined
   /** The first release that has its compensation. */
   readonly undoFrom: number
+  /** Such a step sets no `attempts`. A bug lasts until the last release. */
+  readonly trouble?: 'outage' | 'bug' | 'undo-bug' | undefined
 }
 
 export interface ChildNode {
@@ -33,6 +35,7 @@ export type Node =
   | { readonly type: 'patch'; readonly step: StepNode }
   | { readonly type: 'throw' }
   | { readonly type: 'misuse' }
+  | { readonly type: 'bug' }
 
 export interface Flow {
   readonly body: readonly Node[]
@@ -60,7 +63,7 @@ export interface Start {
   readonly tags?: readonly string[]
 }
 
-/** Release 0 is a mistake that has lost all compensations. Release 2 adds some, adds patches and fixes misuses. */
+/** Release 0 is a mistake that has lost all compensations. Release 2 adds some, adds patches, and fixes misuses and bugs. */
 export const lastRelease = 2
 /** Longer than Althing waits for a step that has timed out. */
 export const stubbornMs = 10_500

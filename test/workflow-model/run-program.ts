@@ -1,16 +1,20 @@
 import { placeOf, type RunRecord } from '../../src/blocks/workflows/model/run-record.ts'
 import type { reject, TransactionService } from 'althing/transactions'
 import type { Store } from '../../src/core/contracts/store.ts'
-import type { World } from '../../src/core/contracts/world.ts'
+import type { Compatibility, World } from '../../src/core/contracts/world.ts'
 import { SeededRandom } from '../../src/testing/world/seeded-random.ts'
 import { Answers } from './answers.ts'
-import { CrashingJobs } from './crashing-jobs.ts'
+import { type Client, CrashingJobs } from './crashing-jobs.ts'
 import { Interpreter } from './interpreter.ts'
 import { Ledger, usersReasons } from './ledger.ts'
 import { type Flow, lastRelease, type Program, ProgramGenerator, type Start } from './program.ts'
 import { VirtualLoop } from './virtual-loop.ts'
 import type { Workflow } from 'althing/workflows'
 import type { PostgresPlace } from './postgres-place.ts'
+import { dayMs, type Trouble, TroubleGenerator } from './trouble.ts'
+import { clientOn } from '../../src/blocks/althing.ts'
+import { storedStarters } from '../../src/core/block/pending-starts.ts'
+import { newestRelease } from '../../src/core/contracts/compatibility.ts'
 import { Operator } from './operator.ts'
 import { keptSignalsOf } from '../../src/blocks/workflows/adapters/keys/run-keys.ts'
 import { recordIn } from '../../src/core/block/key-operations.ts'
@@ -24,13 +28,15 @@ export interface Build {
   readonly reject: typeof reject
 }
 
-export const settings = ['0.4', '0.5', 'mixed', '0.6'] as const
+const olderSettings = ['0.4', '0.5', 'mixed', '0.6'] as const
 
 export interface Variant {
   /** A worker of this release takes half of the first jobs. */
   readonly earlier?: Build | undefined
-  /** `mixed`: one worker has the setting 0.5, and another has none. */
-  readonly setting?: (typeof settings)[number] | undefined
+  /** Default: the newest. `mixed`: one worker has the setting 0.5, and another has none. */
+  readonly setting?: Compatibility | 'mixed' | undefined
+  /** It draws outages, bugs, mixed code and a worker that is cut off. No operator retries the runs that those park. */
+  readonly hasTrouble?: boolean
   readonly hasOperator?: boolean
   /** The root's start draws a delay, a priority and tags. Those come from a generator of their own, so a seed keeps its program. */
   readonly hasStartOptions?: boolean
@@ -42,11 +48,12 @@ export interface Variant {
   readonly upgrades?: boolean | undefined
 }
 
-/** Consecutive seeds cover every setting, with and without an operator. */
+/** Half of the seeds have the newest setting, and the others share the older ones. Each comes with and without an operator. */
 export function variantOf(seed: number): Variant {
   return {
-    setting: settings[(seed >> 1) % settings.length],
+    setting: seed % 16 < 8 ? newestRelease : olderSettings[(seed >> 1) % olderSettings.length],
     hasOperator: seed % 2 === 0,
+    hasTrouble: seed % 2 === 1 && seed % 5 > 0,
     hasStartOptions: true,
     hasTokens: seed % 3 > 0,
   }
@@ -61,7 +68,8 @@ export async function runProgram(
   seed: number,
   {
     earlier,
-    setting = '0.4',
+    setting = build.isEarlier ? '0.4' : newestRelease,
+    hasTrouble = false,
     hasOperator = false,
     hasStartOptions = false,
     hasTokens = false,
@@ -72,30 +80,24 @@ export async function runProgram(
   const random = new SeededRandom(seed)
   const loop = new VirtualLoop(random)
   const isCurrent = earlier === undefined && build.isEarlier !== true
-  const program = {
+  const plain = {
     ...new ProgramGenerator(random).program(),
     ...(!isCurrent && { abortOnCancel: false, outageAt: undefined }),
   }
-  const world = {
-    clock: loop,
-    timers: loop,
-    random,
-    logger: { log: () => {} },
-    isSimulated: true,
-    maxOutageMs: program.outageAt && 30_000,
-  } as unknown as World
+  const troubles = new TroubleGenerator(new SeededRandom(seed + 0.9e9))
+  const { program, trouble } =
+    hasTrouble && isCurrent
+      ? troubles.trouble(plain, setting === newestRelease)
+      : { program: plain, trouble: undefined }
+  const world = worldOf(loop, random)
   const store = await (postgres?.emptyStore(loop, !upgrades) ?? localStore(build, world, loop))
-  const older = { build, world }
-  const newer = { build, world: { ...world, compatibility: '0.5' as const } }
-  const workers: Worker[] = {
-    '0.4': [older],
-    '0.5': [newer],
-    '0.6': [{ build, world: { ...world, compatibility: '0.6' as const } }],
-    mixed: seed % 16 < 8 ? [older, newer] : [newer, older],
-  }[setting]
-  if (earlier !== undefined) workers.push({ build: earlier, world })
+  const mixed = seed % 32 < 16 ? (['0.4', '0.5'] as const) : (['0.5', '0.4'] as const)
+  const workers: Worker[] = (setting === 'mixed' ? mixed : trouble ? [setting, setting] : [setting]).map(
+    (each) => ({ build, compatibility: each === '0.4' ? undefined : each }),
+  )
+  if (earlier !== undefined) workers.push({ build: earlier, compatibility: undefined })
   const start = hasStartOptions ? new ProgramGenerator(new SeededRandom(seed + 0.5e9)).start() : {}
-  const scene = new Scene(workers, { store, world }, loop, program, start, postgres)
+  const scene = new Scene(workers, { store, world }, loop, { program, start, trouble }, postgres)
   const answers = hasTokens && isCurrent ? scene.answerTokens(hasOperator) : undefined
   const upgrade = upgrades && postgres?.upgrade({ store, world }, new SeededRandom(seed + 0.7e9))
   try {
@@ -111,7 +113,31 @@ export async function runProgram(
   }
 }
 
-async function localStore(build: Build, world: World, loop: VirtualLoop): Promise<Store> {
+/** As `open` builds them. No actor starts a run here, and the virtual loop could not wait for that module to load. */
+export function partsOfClient(
+  engine: Parameters<typeof clientOn>[0],
+  options: Parameters<typeof clientOn>[2],
+): ReturnType<typeof clientOn>['parts'] {
+  const { parts } = clientOn(engine, 'althing', options)
+  storedStarters.delete(engine.store)
+  return parts
+}
+
+export function worldOf(loop: VirtualLoop, random: World['random']): World {
+  return {
+    clock: loop,
+    timers: loop,
+    random,
+    logger: { log: () => {} },
+    isSimulated: true,
+  } as unknown as World
+}
+
+export async function localStore(
+  build: Pick<Build, 'openLocalStore'>,
+  world: World,
+  loop: VirtualLoop,
+): Promise<Store> {
   const store = await loop.run(build.openLocalStore({ world }))
   // This store outlives every worker.
   return Object.defineProperty(store, 'capabilities', {
@@ -121,7 +147,7 @@ async function localStore(build: Build, world: World, loop: VirtualLoop): Promis
 
 interface Worker {
   readonly build: Build
-  readonly world: World
+  readonly compatibility: Compatibility | undefined
 }
 
 class Scene {
@@ -129,11 +155,14 @@ class Scene {
   readonly #loop: VirtualLoop
   readonly #program: Program
   readonly #start: Start
+  readonly #trouble: Trouble | undefined
+  readonly #clients: Client[] = []
   readonly #jobs: CrashingJobs
   readonly #handle: Workflow<string, string>
   readonly #store: Store
   readonly #postgres: PostgresPlace | undefined
   readonly #isOwnRelease: boolean
+  readonly #hasOldest: boolean
   readonly #services: TransactionService[] = []
   #answers: Answers | undefined
   #release = 1
@@ -143,8 +172,7 @@ class Scene {
     workers: readonly Worker[],
     parts: { readonly store: Store; readonly world: World },
     loop: VirtualLoop,
-    program: Program,
-    start: Start,
+    { program, start, trouble }: { program: Program; start: Start; trouble: Trouble | undefined },
     postgres: PostgresPlace | undefined,
   ) {
     const { ledger } = this
@@ -152,9 +180,11 @@ class Scene {
     this.#postgres = postgres
     const flows = new Map<string, Flow>([['root', program]])
     this.#isOwnRelease = workers.every(({ build }) => build === workers[0]?.build)
+    this.#hasOldest = workers.some(({ compatibility }) => compatibility === undefined)
     this.#loop = loop
     this.#program = program
     this.#start = start
+    this.#trouble = trouble
     this.#jobs = new CrashingJobs(parts.store, loop, parts.world.random, {
       crashes: program.crashes,
       outageAt: program.outageAt,
@@ -174,14 +204,15 @@ class Scene {
             await this.#ended(placeOf(change.run.path).id, { ...change.run.record, ...change.end })
       },
     })
-    const handles = workers.map(({ build, world }) => {
-      const service = new build.TransactionService({ ...parts, world }, this.#jobs)
-      this.#services.push(service)
+    const handles = workers.map((worker, index) => {
+      const [{ build }, service] = [worker, this.#connect(worker, parts.world)]
       const handle: Workflow<string, string> = service.saga(
         'flow',
         (saga, name: string) => {
           if (name === 'root') ledger.hasRootRun = true
-          const deployment = { ledger, loop, flows, handle, release: this.#release, reject: build.reject }
+          const release = index > 0 && trouble ? trouble.laggingRelease : this.#release
+          if (release !== this.#release) ledger.troubles.add('mixed code')
+          const deployment = { ledger, loop, flows, handle, release, trouble, reject: build.reject }
           // Earlier releases lack the option.
           const compensateLosers = program.compensateLosers && workers.every((each) => each.build === build)
           return new Interpreter(saga, {
@@ -196,6 +227,20 @@ class Scene {
       return handle
     })
     this.#handle = handles[0] as Workflow<string, string>
+  }
+
+  /** Its client is built as `open` does, except that the queue is the model's. */
+  #connect({ build, compatibility }: Worker, world: World): TransactionService {
+    const client = { isCutOff: false }
+    const { store, jobs } = this.#jobs.reachedBy(client)
+    const maxOutage = compatibility === undefined && this.#program.outageAt ? '30s' : undefined
+    const parts = build.isEarlier
+      ? { store, world: { ...world, compatibility } }
+      : partsOfClient({ store, world }, { compatibility, maxOutage })
+    const service = new build.TransactionService(parts, jobs)
+    this.#clients.push(client)
+    this.#services.push(service)
+    return service
   }
 
   answerTokens(hasOperator: boolean): Answers {
@@ -226,9 +271,11 @@ class Scene {
   async play(): Promise<void> {
     const [{ ledger }, loop, { events }] = [this, this.#loop, this.#program]
     await this.#startRoot()
+    if (this.#trouble?.cut) void this.#cutOff(this.#trouble.cut)
     await Promise.all(
       events.map(({ atMs, type }, i) => loop.sleep(atMs).then(() => this.#happen(type, `event ${i}`))),
     )
+    if (this.#trouble) return await this.#outlast(this.#trouble)
     while (loop.monotonicMs() < horizonMs) {
       await loop.sleep(2_000)
       const open = [...ledger.current].filter(([, { end }]) => end === undefined)
@@ -238,6 +285,26 @@ class Scene {
       this.#jobs.keepFirstWorker()
       for (const [id] of open)
         if ((await this.#handle.status(id)).parked !== undefined) await this.#handle.retry(id)
+    }
+  }
+
+  async #cutOff({ atMs, forMs }: NonNullable<Trouble['cut']>): Promise<void> {
+    await this.#loop.sleep(atMs)
+    this.ledger.wasCut = true
+    await this.#jobs.cutOff(this.#clients[1] as Client, forMs)
+  }
+
+  /** The fix is deployed and the provider comes back. Only a setting before 0.5 needs a retry after that. */
+  async #outlast({ fixMs }: Trouble): Promise<void> {
+    const [{ ledger }, loop] = [this, this.#loop]
+    await loop.sleep(fixMs)
+    this.#release = lastRelease
+    this.#jobs.keepFirstWorker()
+    while (loop.monotonicMs() < 6 * dayMs) {
+      await loop.sleep(Math.max(2_000, loop.monotonicMs() / 4))
+      const open = [...ledger.current].filter(([, { end }]) => end === undefined)
+      if (open.length + ledger.running === 0 && this.#jobs.isEmpty) return
+      for (const [id] of this.#hasOldest ? open : []) await this.#handle.retry(id)
     }
   }
 
@@ -324,7 +391,7 @@ class Scene {
     await this.#handle.erase('root')
     const { kvs } = await store.range({ key: '/althing/transactions/', end: '/althing/transactions0' })
     for (const { key } of kvs)
-      if (/^\/\w+\/\w+\/(open|ended|history|mail|attachments|index)\//.test(key))
+      if (/^\/\w+\/\w+\/(open|ended|history|replies\/keys|mail|attachments|index)\//.test(key))
         this.ledger.violations.push({ rule: 'an erasure leaves no data', detail: key })
     for (const detail of (await this.#postgres?.tablesWithRuns()) ?? [])
       this.ledger.violations.push({ rule: 'an erasure leaves no data', detail })
@@ -333,6 +400,7 @@ class Scene {
   async #happen(type: Program['events'][number]['type'], value: string): Promise<unknown> {
     if (type === 'signal')
       return (await this.#handle.signal('root', 'event', value)) && this.ledger.plainSignals.push(value)
+    this.ledger.wasCancelled ||= type === 'cancel'
     if (type === 'cancel') return await this.#handle.cancel('root')
     if (type === 'crash') return this.#jobs.crash()
     if (type === 'signalWithStart')

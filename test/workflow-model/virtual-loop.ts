@@ -8,6 +8,7 @@ interface Due {
 }
 
 const epochMs = 1_800_000_000_000
+const maxSlackMs = 86_400_000
 
 /** An event loop on virtual time, for any release of Althing. Timers that are due together fire in random order. */
 export class VirtualLoop implements Clock, Timers {
@@ -40,6 +41,15 @@ export class VirtualLoop implements Clock, Timers {
     this.#immediates.push(run)
   }
 
+  /** Sweeps skip rounds as time goes by, so that a program can last for years. */
+  upkeep(withinMs: number): Timers {
+    const slackMs = (): number => Math.min(this.#nowMs / 4, maxSlackMs)
+    return {
+      after: (delayMs, run) => this.after(Math.min(withinMs, Math.max(delayMs, slackMs())), run),
+      immediate: (run) => this.immediate(run),
+    }
+  }
+
   sleep(ms: number): Promise<void> {
     return new Promise((resolve) => void this.after(ms, resolve))
   }
@@ -53,11 +63,11 @@ export class VirtualLoop implements Clock, Timers {
     return work
   }
 
-  async run<T>(work: Promise<T>): Promise<T> {
+  async run<T>(work: Promise<T>, maxTurns = 1_000_000): Promise<T> {
     let isDone = false
     const done = (): void => void (isDone = true)
     work.then(done, done)
-    for (let turns = 0; turns < 1_000_000; turns++) {
+    for (let turns = 0; turns < maxTurns; turns++) {
       // From a microtask, this waits for all other microtasks.
       await Promise.resolve()
       await new Promise((resolve) => process.nextTick(resolve))

@@ -2,16 +2,28 @@ import { expect, test } from 'vitest'
 import { openLocalStore } from '../../src/blocks/open-stores.ts'
 import { reject, TransactionService } from '../../src/blocks/transactions/index.ts'
 import { effort } from '../levels/level.ts'
+import { LongLifeBed } from './long-life-bed.ts'
+import { longLives, threeYears } from './long-lives.ts'
 import { runProgram, variantOf } from './run-program.ts'
+
+test.each(Object.entries(longLives))('%s', (_, life) => LongLifeBed.run(undefined, life))
+
+const customers = effort(4, 100)
+
+test(`${customers} subscriptions are charged once a month through three years of deploys, an outage and a restore`, () =>
+  LongLifeBed.run(undefined, (bed) => threeYears(bed, customers)))
+
+const unset = { setting: '0.4' } as const
 
 test('generated workflows account for every effect, under each setting and with operators', async () => {
   const seen = new Set<string | undefined>()
-  const [actions, answers] = [new Set<string>(), new Set<string>()]
+  const [actions, answers, troubles] = [new Set<string>(), new Set<string>(), new Set<string>()]
   for (let seed = 1; seed <= effort(300, 40_000); seed++) {
     const { ledger } = await runProgram({ openLocalStore, reject, TransactionService }, seed, variantOf(seed))
     expect(ledger.violations, `npm run workflow-model -- --programs 1 --seed ${seed}`).toEqual([])
     for (const action of ledger.actions) actions.add(action)
     for (const outcome of ledger.tokenOutcomes) answers.add(outcome)
+    for (const trouble of ledger.troubles) troubles.add(trouble)
     if (variantOf(seed).hasOperator) continue
     for (const { end } of ledger.runs.values()) {
       seen.add(end?.state)
@@ -20,6 +32,9 @@ test('generated workflows account for every effect, under each setting and with 
   }
   expect([...actions].sort().join()).toBe(
     'cancel,forceCancel,restart,resume,resumed and aborted,resumed and completed,retry,skip,terminate',
+  )
+  expect([...troubles].sort().join()).toBe(
+    'bug before the first step,bug between steps,bug in a compensation,bug in a step,mixed code,outage,outage of days',
   )
   expect([...answers]).toEqual(expect.arrayContaining(['accepted', 'duplicate', 'too-late']))
   expect(seen).toEqual(
@@ -36,7 +51,7 @@ test('generated workflows account for every effect, under each setting and with 
 })
 
 test('a compensation that is deployed after a crash undoes a first step whose start was never stored', async () => {
-  const { program, ledger } = await runProgram({ openLocalStore, reject, TransactionService }, 1319)
+  const { program, ledger } = await runProgram({ openLocalStore, reject, TransactionService }, 1319, unset)
   expect([program.body[0], program.crashes]).toMatchObject([{ type: 'step', undoFrom: 2 }, [5, 1]])
   expect(ledger.violations).toEqual([])
 })
@@ -44,7 +59,7 @@ test('a compensation that is deployed after a crash undoes a first step whose st
 test.each([45_419, 84_451])(
   'a workflow that is cancelled as it ends, with a next run due, still hears of its child (seed %i)',
   async (seed) => {
-    const { program, ledger } = await runProgram({ openLocalStore, reject, TransactionService }, seed)
+    const { program, ledger } = await runProgram({ openLocalStore, reject, TransactionService }, seed, unset)
     expect(program.events.map(({ type }) => type)).toEqual(
       expect.arrayContaining(['cancel', 'signalWithStart']),
     )
@@ -53,7 +68,7 @@ test.each([45_419, 84_451])(
 )
 
 test('after a crash, each parallel first step counts as attempted, and is reported if it loses a race', async () => {
-  const { program, ledger } = await runProgram({ openLocalStore, reject, TransactionService }, 44_596)
+  const { program, ledger } = await runProgram({ openLocalStore, reject, TransactionService }, 44_596, unset)
   expect([program.body[0]?.type, program.crashes]).toEqual(['race', [1]])
   expect(ledger.violations).toEqual([])
 })
