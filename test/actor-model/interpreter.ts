@@ -3,6 +3,7 @@ import type { World } from '../../src/core/contracts/world.ts'
 import { sleep } from './distant-store.ts'
 import type { Ledger, Run } from './ledger.ts'
 import type { Program, Work } from './program.ts'
+import { isAtLeast } from '../../src/core/contracts/compatibility.ts'
 
 type Self = ActorContext<{ last: string }>
 
@@ -24,7 +25,7 @@ export function openWorkers(
   place: Place,
 ) {
   const { host, world, ledger } = place
-  const isSafe = world.compatibility === '0.5'
+  const isSafe = isAtLeast(world.compatibility, '0.5')
   const effects = {
     name: 'effects',
     add: async (run: number, { id = '' } = {}) => ledger.runs[run]?.effects.add(id),

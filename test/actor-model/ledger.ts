@@ -6,7 +6,7 @@ export interface Run {
   /** 1 for the user's retry of a call. */
   readonly retry: number
   readonly host: string
-  /** Its host has `compatibility: '0.5'`. */
+  /** Its host has `compatibility: '0.5'` or later. */
   readonly isSafe: boolean
   readonly token: number
   readonly startMs: number

@@ -1,4 +1,6 @@
 import type { SeededRandom } from '../../src/testing/world/seeded-random.ts'
+import { newestRelease } from '../../src/core/contracts/compatibility.ts'
+import type { Compatibility } from '../../src/core/contracts/world.ts'
 
 /** What one call, tell or timer does. */
 export interface Work {
@@ -29,7 +31,7 @@ export interface Program {
   readonly timeoutMs: number | undefined
   readonly retries: boolean
   /** The `compatibility` of the client, and of each host in turn. */
-  readonly settings: readonly ('0.5' | undefined)[]
+  readonly settings: readonly Compatibility[]
   /** An operator replays or drops all dead letters at these times. */
   readonly repairs: readonly { readonly type: 'replay' | 'drop'; readonly atMs: number }[]
   /** The store is away from this time on, for as long as `maxOutage` allows. */
@@ -50,7 +52,7 @@ export class ProgramGenerator {
     this.#timeoutMs = random.pick([undefined, 1_000, 600_000])
   }
 
-  program(): Program {
+  program(setting: Compatibility): Program {
     const random = this.#random
     const actions = [
       ...this.#some(2, 4, () => this.#start()),
@@ -73,12 +75,7 @@ export class ProgramGenerator {
       retries: random.chance(0.5),
       steps: steps.sort((a, b) => a.atMs - b.atMs),
       outageAtMs: isCalm ? random.pick([5, 20, 40, 300, 605]) : undefined,
-      settings: random.pick<Program['settings']>([
-        [undefined],
-        ['0.5'],
-        ['0.5', undefined],
-        [undefined, '0.5'],
-      ]),
+      settings: random.pick([[setting], [setting, newestRelease], [newestRelease, setting]]),
       repairs: this.#some(0, 2, () => ({
         type: random.pick(['replay', 'drop'] as const),
         atMs: random.integer(50, 1_500),

@@ -1,8 +1,9 @@
 import type { ActorHost, ActorService } from '../../src/blocks/actors/index.ts'
+import { clientOn } from '../../src/blocks/althing.ts'
 import { ifError } from '../../src/core/contracts/errors.ts'
 import type { Store } from '../../src/core/contracts/store.ts'
 import type { World } from '../../src/core/contracts/world.ts'
-import { LeaseKeeper } from '../../src/core/leases/lease-keeper.ts'
+import { releaseOfSeed } from '../../src/testing/recipe-simulation/recipe-configuration.ts'
 import type { SimulatedProcess, Simulation } from '../../src/testing/world/index.ts'
 import { distantStore, sleep } from './distant-store.ts'
 import { openWorkers } from './interpreter.ts'
@@ -25,14 +26,14 @@ interface Machine {
   readonly host: Promise<ActorHost>
 }
 
-const horizonMs = 60_000
+const horizonMs = 180_000
 const nameOf = ({ input }: { input: string }): string => /w\d+/.exec(input)?.[0] ?? input
 const messageOf = (error: unknown): string => (error as Error).message
 
 /** Generates the program of this seed, runs it and checks its ledger. */
 export async function runProgram(build: Build, seed: number): Promise<{ program: Program; ledger: Ledger }> {
   const simulation = new build.Simulation({ seed, logCapacity: 0 })
-  const program = new ProgramGenerator(simulation.random('program')).program()
+  const program = new ProgramGenerator(simulation.random('program')).program(releaseOfSeed(seed))
   const ledger = new Ledger(program)
   let isOver = false
   simulation.process('client', async (world) => {
@@ -128,16 +129,15 @@ class Scene {
 
   #open(host: string, given: World): Workers {
     const { build, program, ledger, simulation, stores } = this.#setting
-    const compatibility = build.isEarlier
-      ? undefined
-      : program.settings[this.#opened++ % program.settings.length]
-    const world = { ...given, compatibility, maxOutageMs: program.outageAtMs && outageMs }
     const isAway = () => this.#isAway && host !== 'client'
     const onTxn = () => this.#onTxn.get(host)?.()
-    const [store, home] = stores.map((each) => distantStore(each, world, onTxn, isAway)) as [Store, Store]
-    // The default keeper's table of leases would be a tenth of a program's cost.
-    const keeper = new LeaseKeeper(store, world, { maxLeases: 8 })
-    const service = new build.ActorService({ store, world, keeper, openHome: async () => home })
+    const [store, home] = stores.map((each) => distantStore(each, given, onTxn, isAway)) as [Store, Store]
+    const compatibility = program.settings[this.#opened++ % program.settings.length]
+    const options = { compatibility, maxOutage: program.outageAtMs && outageMs }
+    const engine = { store, world: given }
+    const parts = build.isEarlier ? engine : clientOn(engine, 'althing', options).parts
+    const { world } = parts
+    const service = new build.ActorService({ ...parts, openHome: async () => home })
     return openWorkers(service, program, { host, world, ledger, nowMs: () => simulation.nowMs })
   }
 

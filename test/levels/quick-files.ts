@@ -3,6 +3,8 @@ export const quickFiles: readonly string[] = [
   'test/simulation/{recipes,trace}.test.ts',
   'test/processes/{groups,memory-program}.test.ts',
   // The main tests of features that the measured choice would leave out.
+  'src/frameworks/ai/**/*.test.ts',
+  'src/blocks/workflows/**/*run-store.test.ts',
   'test/{block-conventions,readme}.test.ts',
   'src/blocks/{primitives/barriers,topics/events/event-store}.test.ts',
   'src/{compat/s3/s3-endpoint,core/leases/lease-keeper,server/http/http-api}.test.ts',

@@ -6,6 +6,7 @@ import * as blocks from '../../src/blocks/list.ts'
 import { sleep, TestBed } from '../../src/core/block/test-bed.test-support.ts'
 import { SimulatedConnection } from '../../src/testing/world/simulated-connection.ts'
 import { type Workload, workloads } from './fleet-workloads.ts'
+import { newestRelease } from '../../src/core/contracts/compatibility.ts'
 
 /** The operations whose cost grows with the fleet, and why. */
 const broadcasts: Record<string, string> = {
@@ -30,19 +31,28 @@ const uncounted: Record<string, string> = {
 /** The warm-up gives each process its first call, which may open a lease or read a list. */
 const [operations, warmUpGapMs, gapMs] = [25, 30, 150]
 /** A multiple of most background periods, so that the idle window cancels them. */
-const windowMs = 5_000
+const periodMs = 5_000
+/** These take their first lease late, for a report. A shared limit then reads up to 32 reports every 10 s. */
+const [lateCache, lateLimit] = ['cache: get', 'resilience: take from a shared limit']
 /** Smaller numbers count as these. */
 const floors = { messages: 2, bytes: 200 }
 type Unit = keyof typeof floors
 
-async function measure(workload: Workload, size: number) {
+async function measure(name: string, workload: Workload, size: number) {
+  const [settleMs, windowMs] = [lateCache, lateLimit].includes(name)
+    ? [12_000, 2 * periodMs]
+    : [1_500, periodMs]
   const { simulation } = new TestBed(1)
   let startMs = 0
-  const warmUpMs = size * warmUpGapMs + 1_500
+  const warmUpMs = size * warmUpGapMs + settleMs
   let [ready, arrivals] = [0, 0]
   for (let index = 0; index < size; index++)
     simulation.process(`app-${index}`, async (world) => {
-      const althing = await open('althing://node:7400', { world, traces: false })
+      const althing = await open('althing://node:7400', {
+        compatibility: newestRelease,
+        world,
+        traces: false,
+      })
       const operate = await workload({ althing, index, arrived: () => void arrivals++ })
       ready++
       while (startMs === 0) await sleep(world, 1_000)
@@ -79,7 +89,7 @@ async function measure(workload: Workload, size: number) {
 test.each(Object.entries(workloads))('%s, with few and with many processes', async (name, workload) => {
   // The actors' costs fit these bounds with 50 processes, but not with 16.
   const many = name.startsWith('actors') ? 50 : effort(16, 50)
-  const [small, large] = [await measure(workload, 2), await measure(workload, many)]
+  const [small, large] = [await measure(name, workload, 2), await measure(name, workload, many)]
   for (const unit of ['messages', 'bytes'] as const) {
     const growth = large(unit).operation / small(unit).operation
     // A broadcast may reach each process, but must not make each process tell all others.
@@ -88,7 +98,7 @@ test.each(Object.entries(workloads))('%s, with few and with many processes', asy
       .toBeLessThan(name in broadcasts ? many / 2 : 2)
     expect
       .soft(large(unit).idleSecond / small(unit).idleSecond, `growth of idle ${unit} per process`)
-      .toBeLessThan(2)
+      .toBeLessThan(name === lateLimit && unit === 'bytes' ? 5 : 2)
   }
   if (name in broadcasts)
     expect(large('bytes').operation, 'a listed broadcast').toBeGreaterThan(2 * small('bytes').operation)

@@ -6,6 +6,7 @@ import { type Althing, open } from '../../src/blocks/althing.ts'
 import { aggregates } from '../../src/blocks/streams/aggregates.ts'
 import { plugin as streamMetrics } from '../../src/blocks/streams/server/stream-metrics.ts'
 import { collect } from '../../src/blocks/topics/topic-bed.test-support.ts'
+import { newestRelease } from '../../src/core/contracts/compatibility.ts'
 
 const seconds = 60
 
@@ -53,7 +54,11 @@ test('an idle application makes few requests, commits and wake-ups, and still re
         isAwaited,
       ),
     )
-    await using althing = await open('althing://node:7400', { world, traces: { sampling: 'head', share: 0 } })
+    await using althing = await open('althing://node:7400', {
+      compatibility: newestRelease,
+      world,
+      traces: { sampling: 'head', share: 0 },
+    })
     const { topic, consumed } = await useBlocks(althing)
     await sleep(world, 60_000)
     const before = await store.range({ key: 'any' })
@@ -73,7 +78,7 @@ test('an idle application makes few requests, commits and wake-ups, and still re
 test('alert rules connect to topics only for metrics that need them', async () => {
   const blocks = await loadBlockMetrics()
   await simulate(async ({ world, store }) => {
-    await using althing = await open('althing://node:7400', { world })
+    await using althing = await open('althing://node:7400', { compatibility: newestRelease, world })
     await useBlocks(althing)
     await sleep(world, 2_000)
     const openLog = vi.spyOn(store, 'openLog')

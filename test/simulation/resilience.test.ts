@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { LeaseKeeper } from '../../src/core/leases/lease-keeper.ts'
+import { clientOn } from '../../src/blocks/althing.ts'
+import { newestRelease } from '../../src/core/contracts/compatibility.ts'
 import { type App, simulate, sleep } from '../../src/core/block/test-bed.test-support.ts'
 import { checkLimitOvershoot } from '../../src/blocks/resilience/sim/limit-overshoot.ts'
 import { BreakerKeys, isOpenIn } from '../../src/blocks/resilience/cluster/breaker-agreement.ts'
@@ -24,9 +25,12 @@ test('two hundred instances: limits hold and breakers do not oscillate, while ma
       throw new Error('down')
     }
     const machine = async ({ world, store }: App): Promise<void> => {
-      const keeper = new LeaseKeeper(store, world)
+      const { parts } = clientOn({ store, world }, 'althing', { compatibility: newestRelease })
       const run = async (): Promise<void> => {
-        const policy = new ResilienceService({ store, world, keeper }).policy('orders', { breaker, limit })
+        const policy = new ResilienceService({ store, world: parts.world, keeper: parts.keeper }).policy(
+          'orders',
+          { breaker, limit },
+        )
         for (;;) {
           void policy.run(call).catch(() => {})
           await sleep(world, world.random.integer(300, 700))

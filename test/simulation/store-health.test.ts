@@ -9,6 +9,7 @@ import type { World } from '../../src/core/contracts/world.ts'
 import { simulate } from '../../src/testing/conformance/simulated-bed.test-support.ts'
 import { blockCalls, verdictOf } from '../engines/block-calls.ts'
 import { effort, seedsUpTo } from '../levels/level.ts'
+import { newestRelease } from '../../src/core/contracts/compatibility.ts'
 
 const url = 'althing://node1:7400,node2:7400,node3:7400'
 const seeds = Array.from({ length: effort(3, 60) }, (_, i) => i + 1)
@@ -16,7 +17,11 @@ const seeds = Array.from({ length: effort(3, 60) }, (_, i) => i + 1)
 async function start(given: World, options: OpenOptions = {}) {
   const warnings: string[] = []
   const log: World['logger']['log'] = (level, message) => void (level === 'warn' && warnings.push(message))
-  const althing = await open(url, { compatibility: '0.6', ...options, world: { ...given, logger: { log } } })
+  const althing = await open(url, {
+    compatibility: newestRelease,
+    ...options,
+    world: { ...given, logger: { log } },
+  })
   const states: string[] = []
   healthOf(althing.raw).follow((state) => states.push(state))
   return { althing, warnings, states }

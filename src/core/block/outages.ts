@@ -5,7 +5,11 @@ import { ttlToOutlastMs } from '../leases/renewal/local-deadline.ts'
 import { insist } from './insist.ts'
 
 /** The TTL of a lease that owns running work. */
-export function outlastingTtlMs(world: World, ttlMs: number, isTtlGiven = false): number {
+export function outlastingTtlMs(
+  world: Pick<World, 'compatibility' | 'maxOutageMs' | 'isMaxOutageDefault'>,
+  ttlMs: number,
+  isTtlGiven = false,
+): number {
   const { maxOutageMs, isMaxOutageDefault } = world
   if (maxOutageMs === undefined || (isTtlGiven && isMaxOutageDefault === true)) return ttlMs
   // Where every lease is renewed after a third of its TTL, it must be longer.

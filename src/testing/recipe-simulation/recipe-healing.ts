@@ -1,5 +1,6 @@
 import { checkNothingLeftBehind } from '../invariants/nothing-left-behind.ts'
 import { type MustCome, mustComeIn, mustEndLeases, mustHold } from '../store-simulation/within.ts'
+import { workTtlMs } from './recipe-configuration.ts'
 import type { RecipeRun } from './simulate-recipe.ts'
 import type { NamedProgram } from './user-process.ts'
 import type { UserProgram } from './user.ts'
@@ -30,7 +31,10 @@ const inLineMs = 700
 export async function healRecipe(run: RecipeRun): Promise<void> {
   const { simulation, bed, workload, configuration } = run
   const { progressMs, usersEndMs, convergeMs, leasesMs } = recipeHealingLimits
-  const mustCome = mustComeIn(simulation)
+  // Each limit counts from the time when a lost machine's work has moved.
+  const outageMs = workload.hasWorkers ? workTtlMs(configuration) - configuration.ttlMs : 0
+  const mustCome: MustCome = (rule, what, limitMs, isSo) =>
+    mustComeIn(simulation)(rule, what, limitMs + outageMs, isSo)
   bed.heal()
   const due = workload.rounds + configuration.users
   await mustCome(
@@ -51,7 +55,7 @@ export async function healRecipe(run: RecipeRun): Promise<void> {
   const areAllDone = (): boolean => bed.areUsersDone && bed.areObserversDone
   await mustCome('calls-end', 'all simulated processes have finished', usersEndMs, areAllDone)
   await mustSucceed(run, mustCome)
-  await mustEndLeases(simulation, bed.log, leasesMs + workload.unrenewedMs)
+  await mustEndLeases(simulation, bed.log, leasesMs + outageMs + workload.unrenewedMs)
   const { kvs } = bed.log.model.range({ key: '', end: null })
   mustHold(simulation, checkNothingLeftBehind(workload.leavesNothingUnder, kvs))
 }

@@ -3,6 +3,7 @@ import type { Fence } from '../../core/block/fencing.ts'
 import type { CommittedLog } from '../invariants/committed-log.ts'
 import { checkHeldIsInStore } from '../invariants/held-is-in-store.ts'
 import type { Loss, Stall } from '../invariants/loss-names-its-cause.ts'
+import { checkOneRunner, type Runner } from '../invariants/one-runner.ts'
 import { InvariantViolation } from '../invariants/violation.ts'
 import { type ExclusiveRight, LockWatcher } from '../store-simulation/lock-watcher.ts'
 import type { LoggedEvent } from '../world/event-log.ts'
@@ -28,6 +29,7 @@ export class RecipeObservations {
   readonly #nowMs: () => number
   readonly #violated: (violation: InvariantViolation) => void
   readonly #given = new Set<Given>()
+  readonly #runners = new Set<Runner>()
   #givenCount = 0
 
   constructor(
@@ -78,6 +80,19 @@ export class RecipeObservations {
     this.look()
   }
 
+  /** Runs one attempt of `work`. */
+  async running<T>(
+    { name, process }: { readonly name: string; readonly process: string },
+    work: string,
+    signal: AbortSignal,
+    attempt: () => Promise<T>,
+  ): Promise<T> {
+    const runner = { work, user: name, process, signal }
+    this.#judge(checkOneRunner(runner, this.#runners, this.stalls, this.#nowMs()))
+    this.#runners.add(runner)
+    return await attempt().finally(() => this.#runners.delete(runner))
+  }
+
   /** Asks all who were given a right; to be called often. */
   look(): void {
     this.rights.look(this.#nowMs())
@@ -91,7 +106,8 @@ export class RecipeObservations {
   /** The process of this user was killed: what it was told does not matter any more. */
   died(user: string): void {
     this.rights.died(this.#nowMs(), user)
-    for (const each of this.#given) if (each.user.startsWith(`${user}.`)) this.#given.delete(each)
+    for (const set of [this.#given, this.#runners] as Set<{ readonly user: string }>[])
+      for (const each of set) if (each.user.startsWith(`${user}.`)) set.delete(each)
   }
 
   /** Takes note of what holds a process up. */

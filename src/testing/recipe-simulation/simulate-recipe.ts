@@ -111,6 +111,7 @@ function setUp(options: RecipeSimulationOptions, createWorkload: CreateWorkload)
     phase,
   }
   const bed = configuration.engine === 'local' ? new LocalBed(bedOptions) : new ClusterBed(bedOptions)
+  const isFaulty = (): boolean => options.faults.length > 0 && simulation.nowMs < configuration.seconds * 1000
   const workload = createWorkload({
     configuration,
     observations,
@@ -119,8 +120,13 @@ function setUp(options: RecipeSimulationOptions, createWorkload: CreateWorkload)
     after: (delayMs, action) => simulation.after(delayMs, action),
     random: (name) => simulation.random(name),
     strike: (user, pauseMs) => {
-      const isDue = options.faults.length > 0 && simulation.nowMs < configuration.seconds * 1000
-      if (isDue) simulation.after(0, () => strike(simulation, user.process, pauseMs))
+      if (isFaulty()) simulation.after(0, () => strike(simulation, user.process, pauseMs))
+      return isFaulty()
+    },
+    cutOff: (user, durationMs) => {
+      const isDue = isFaulty() && configuration.engine === 'cluster'
+      if (isDue)
+        simulation.after(0, () => simulation.after(durationMs, simulation.network.isolate(user.process)))
       return isDue
     },
     handOverPartitions: () => simulation.after(0, () => bed.handOverPartitions()),

@@ -1,3 +1,4 @@
+import { clientOn } from '../../blocks/althing.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -48,7 +49,7 @@ export class UserProcess {
     this.process.start()
   }
 
-  async #run(world: World): Promise<void> {
+  async #run(base: World): Promise<void> {
     const { died, openStore } = this.#options
     const programs = this.#programs
     this.#left = programs.length
@@ -58,19 +59,30 @@ export class UserProcess {
     })
     const failed = createDeferred<never>()
     failed.promise.catch(() => {})
-    const store = await openStore(world, this.#name, (error) => failed.reject(error))
-    const { maxStallMs, sharesKeeper } = this.#options.configuration
-    const newKeeper = (): LeaseKeeper => new LeaseKeeper(store, world, { maxStall: maxStallMs })
-    const shared = sharesKeeper ? newKeeper() : undefined
-    const running = programs.map(async (each) => {
-      const keeper = shared ?? newKeeper()
-      await this.#runOne(each, world, store, keeper)
-      if (shared === undefined) await keeper.close()
+    const {
+      engine,
+      compatibility,
+      maxOutage,
+      maxStallMs: maxStall,
+      sharesKeeper,
+    } = this.#options.configuration
+    const opened = { ...base, compatibility }
+    const store = await openStore(opened, this.#name, (error) => failed.reject(error))
+    const scheme = engine === 'local' ? 'file' : 'althing'
+    const { althing, parts } = clientOn({ store, world: opened }, scheme, {
+      url: `${scheme}:`,
+      maxOutage,
+      maxStall,
+    })
+    const running = programs.map(async (each, at) => {
+      // A service that is built by hand has a keeper of its own.
+      const own = sharesKeeper || at === 0 ? undefined : new LeaseKeeper(store, parts.world, { maxStall })
+      await this.#runOne(each, parts.world, store, own ?? parts.keeper)
+      await own?.close()
       this.#left--
     })
     await Promise.race([Promise.all(running), failed.promise])
-    await shared?.close()
-    await store.close()
+    await althing.close()
   }
 
   async #runOne(

@@ -1,7 +1,8 @@
 import type { CommittedLog } from '../invariants/committed-log.ts'
 import type { InvariantViolation } from '../invariants/violation.ts'
 import type { SeededRandom } from '../world/seeded-random.ts'
-import type { RecipeConfiguration } from './recipe-configuration.ts'
+import { pause } from '../../core/contracts/waiting.ts'
+import { type RecipeConfiguration, workTtlMs } from './recipe-configuration.ts'
 import type { RecipeObservations } from './recipe-observations.ts'
 import type { User } from './user.ts'
 
@@ -17,6 +18,8 @@ export interface WorkloadStage {
   random(name: string): SeededRandom
   /** Stops a user's process for so long, or else kills and restarts it: for moments too short to be hit by chance. False when faults are over. */
   strike(user: User, pauseMs?: number): boolean
+  /** Cuts a user's machine off from all others for so long. False when faults are over, or there is no other. */
+  cutOff(user: User, durationMs: number): boolean
   /** See `RecipeBed`. */
   handOverPartitions(): void
 }
@@ -27,6 +30,8 @@ export abstract class Workload<Present = unknown> {
   abstract readonly leavesNothingUnder: readonly string[]
   /** The ttl of leases that the recipe never renews, and leaves to end by themselves. */
   readonly unrenewedMs: number = 0
+  /** It has workers of queues or workflows, whose leases outlast `maxOutage`. */
+  readonly hasWorkers: boolean = false
   /** How often users have got through the whole of what they do. */
   rounds = 0
   protected readonly stage: WorkloadStage
@@ -73,6 +78,17 @@ export abstract class Workload<Present = unknown> {
   /** Of the whole run, once it has ended. */
   judge(): InvariantViolation | undefined {
     return undefined
+  }
+
+  /** Runs one attempt of a job, step or method. A few lose the store, and go on until they are told to stop. */
+  protected attempt<T>(user: User, work: string, signal: AbortSignal, body: () => Promise<T>): Promise<T> {
+    const { configuration, observations } = this.stage
+    const ttlMs = this.hasWorkers ? workTtlMs(configuration) : configuration.ttlMs
+    return observations.running(user, work, signal, async () => {
+      const cutMs = user.random.chance(0.02) ? user.random.between(0, 2 * ttlMs) : 0
+      if (cutMs > 0 && this.stage.cutOff(user, cutMs)) await pause(user.world, cutMs + 1_000, signal)
+      return await body()
+    })
   }
 
   reached(): Readonly<Record<string, number>> {

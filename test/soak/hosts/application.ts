@@ -6,8 +6,9 @@ import { isAlthingError, open, textCodec } from 'althing'
 import type { RecordedClient } from 'althing/testing/history'
 import { pause } from '../../processes/support/eventually.ts'
 import { openWorkload, print, type WriteKind } from './workload.ts'
+import { setting } from '../setting.ts'
 
-const althing = await open(process.env['ALTHING_URL'] ?? '')
+const althing = await open(process.env['ALTHING_URL'] ?? '', setting())
 const { registers, client, read, work, jobs, messages, lists } = openWorkload(althing)
 const stopped = new AbortController()
 let lastId = 0

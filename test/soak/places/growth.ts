@@ -6,6 +6,7 @@ import { type ClusterMember, NodeCluster, timeout, world } from '../../processes
 import { operator } from '../../processes/support/operator.ts'
 import { startLoops } from './loops.ts'
 import { WrittenKeys } from './written-keys.ts'
+import { setting } from '../setting.ts'
 
 export interface GrowthOptions {
   /** From three to so many, and back. */
@@ -43,8 +44,12 @@ const tellEveryMs = 10_000
 
 export async function growth(options: GrowthOptions): Promise<GrowthReport> {
   const cluster = await NodeCluster.startInsecure(3)
-  const own = await open(cluster.url, { world, timeout })
-  const althing = await open(`${cluster.url}?shards=${name}&count=${options.shards}`, { world, timeout })
+  const own = await open(cluster.url, { ...setting(), world, timeout })
+  const althing = await open(`${cluster.url}?shards=${name}&count=${options.shards}`, {
+    ...setting(),
+    world,
+    timeout,
+  })
   const admin = (await own.raw.openShards?.()) as ShardAdmin
   try {
     return await new Growth(cluster, althing, admin, options).run()

@@ -11,6 +11,7 @@ import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 import { insisted, rest, tried, type User } from '../../../testing/recipe-simulation/user.ts'
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
 import { epochMs } from '../../../testing/world/simulated-clock.ts'
+import { keeps } from '../../../core/contracts/compatibility.ts'
 
 interface Change {
   readonly number: number
@@ -115,6 +116,8 @@ class ActorWorkload extends Workload {
     return service.open('journals', {
       targets: [queue],
       readOnly: ['peek'],
+      // The default of a day would outlast the run.
+      keepKeysFor: keeps(user.world, 'call-keys') ? undefined : '1m',
       retry: { backoff: 50, onThrow: false },
       state,
       prefix: journalPrefix,
@@ -137,7 +140,10 @@ class ActorWorkload extends Workload {
           if (user.random.chance(0.01)) this.#strikeSoon(user)
           if (change.addsJob) self.addJob(queue, change.number)
           if (change.waitMs === 0) return applied(self, journal, change)
-          return pause(user.world, change.waitMs).then(() => applied(self, journal, change))
+          const wait = () => pause(user.world, change.waitMs)
+          return this.attempt(user, `a method of ${self.id}`, self.signal, wait).then(() =>
+            applied(self, journal, change),
+          )
         },
       },
     })

@@ -20,6 +20,7 @@ class QueueWorkload extends Workload {
   readonly leavesNothingUnder = ['work', 'rated', 'succession'].flatMap((name) =>
     ['job', 'held', 'members', 'inbox', 'after'].map((kind) => `${new QueueKeys(name).prefix}${kind}/`),
   )
+  override readonly hasWorkers = true
   readonly #acknowledged = new Set<string>()
   #isRated = false
   #lastId: string | undefined
@@ -41,10 +42,13 @@ class QueueWorkload extends Workload {
   async use(user: User): Promise<void> {
     const service = serviceOf(user)
     const queue = open(service, 'work')
-    const worker = queue.process((job) => this.#do(user, job), {
-      concurrency: 3,
-      prefetch: user.random.pick([0, 0, 4]),
-    })
+    const worker = queue.process(
+      (job) => this.attempt(user, `job ${job.id}`, job.signal, () => this.#do(user, job)),
+      {
+        concurrency: 3,
+        prefetch: user.random.pick([0, 0, 4]),
+      },
+    )
     const rated = open(service, 'rated')
     rated.process(() => {}, { concurrency: 5 })
     if (!this.#isRated) {

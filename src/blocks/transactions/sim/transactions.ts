@@ -38,6 +38,7 @@ class TransactionWorkload extends Workload {
     undecidedPrefix,
     runningPrefix,
   ]
+  override readonly hasWorkers = true
   readonly counts: Record<string, number> = {}
   readonly #far = { east: new FarStore(this.stage), west: new FarStore(this.stage) }
   /** The paths of acknowledged starts, and whether a cancellation was acknowledged too. */
@@ -142,11 +143,11 @@ class TransactionWorkload extends Workload {
       east: { ...far(this.#far.east), lockOrder: 'second' },
       west: { ...far(this.#far.west), lockOrder: 'first' },
     }
-    const steps = Object.fromEntries(banks.map((bank) => [bank, stepAt(bank, parties[bank])]))
+    const steps = Object.fromEntries(banks.map((bank) => [bank, this.#stepAt(user, bank, parties[bank])]))
     const approved = service.saga('approved', async (saga, transfer: Transfer) => {
       await saga.lock(transfer.home.account, { waitTimeout: '1s' })
       const book = (bank: Bank) => {
-        const { run, compensate, timeout } = stepAt(bank, parties[bank])
+        const { run, compensate, timeout } = this.#stepAt(user, bank, parties[bank])
         return saga.step(bank, (context) => run(transfer, context), {
           timeout,
           compensate: (_, context) => compensate(transfer, context),
@@ -161,6 +162,23 @@ class TransactionWorkload extends Workload {
       service.coordinator(protocol, parties, { protocol, timeout: '1s' }),
     )
     return [approved, service.choreography('relay', banks, steps), ...commits]
+  }
+
+  /** A compensation counts as a runner of its step: it must not begin before the step is told to stop. */
+  #stepAt(user: User, bank: Bank, party: Participant<Booking>) {
+    return {
+      timeout: '1s',
+      run: (transfer: Transfer, { key: id, token: attempt, signal }: StepContext) =>
+        this.attempt(user, `step ${id}`, signal, async () => {
+          await party.prepare({ id, attempt }, transfer[bank])
+          await party.commit({ id, attempt })
+        }),
+      compensate: (_: Transfer, { key, stepKey: id, token: attempt, signal }: CompensationContext) =>
+        this.attempt(user, `step ${id}`, signal, async () => {
+          // Like a payment service, the bank takes a key that it knows for a repeat.
+          if (key !== id) await party.compensate?.({ id, attempt })
+        }),
+    }
   }
 
   async #transfer({ random, world }: User, flow: Workflow<Transfer>): Promise<void> {
@@ -196,20 +214,6 @@ class TransactionWorkload extends Workload {
 
 function serviceOf(user: User): TransactionService {
   return new TransactionService({ ...user, ttl: user.configuration.ttlMs })
-}
-
-function stepAt(bank: Bank, party: Participant<Booking>) {
-  return {
-    timeout: '1s',
-    run: async (transfer: Transfer, { key: id, token: attempt }: StepContext) => {
-      await party.prepare({ id, attempt }, transfer[bank])
-      await party.commit({ id, attempt })
-    },
-    compensate: async (_: Transfer, { key, stepKey: id, token: attempt }: CompensationContext) => {
-      // Like a payment service, the bank takes a key that it knows for a repeat.
-      if (key !== id) await party.compensate?.({ id, attempt })
-    },
-  }
 }
 
 export const createWorkload: CreateWorkload = (stage) => new TransactionWorkload(stage)
