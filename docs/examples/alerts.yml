@@ -248,17 +248,31 @@ groups:
         expr: max by (cluster, name) (althing_transactions{state="parked"}) > 0
         labels: { severity: ticket }
         annotations:
-          summary: '{{ $value }} workflows or transactions of {{ $labels.name }} are parked: they have stopped after an error, and wait for an operator'
-          description: 'Run althing workflows list to see the errors. Fix the cause, then resume each one with althing workflows retry.'
+          summary: '{{ $value }} workflows or transactions of {{ $labels.name }} are parked: an error has stopped them'
+          description: 'Run althing workflows list to see the errors. Most runs go on by themselves once the outage or bug is fixed. Use althing workflows retry for the rest.'
           runbook_url: 'docs/operations/runbook.md#althingtransactionsparked'
       - alert: AlthingTransactionsFailing
         expr: max by (cluster, name) (althing_transactions{state="failing"}) > 0
-        for: 600s
+        for: 180s
         labels: { severity: ticket }
         annotations:
-          summary: 'Steps of the workflow or transaction {{ $labels.name }} have been failing for ten minutes'
+          summary: 'Steps of the workflow or transaction {{ $labels.name }} have been failing for three minutes'
           description: 'Run althing workflows list to see the errors. Until a transaction ends, the databases and services that take part in it may keep holding locks.'
           runbook_url: 'docs/operations/runbook.md#althingtransactionsfailing'
+      - alert: AlthingWorkflowsFailed
+        expr: max by (cluster, name) (althing_workflows_failed{cause="exhausted"}) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: '{{ $value }} runs of {{ $labels.name }} have failed, because a step used up its attempts or its time'
+          description: 'Run althing workflows search --state failed --name {{ $labels.name }}. Fix the cause, then resume or cancel each run.'
+          runbook_url: 'docs/operations/runbook.md#althingworkflowsfailed'
+      - alert: AlthingWorkflowFailedRecently
+        expr: min by (cluster, name) (time() - althing_workflow_failed_timestamp_seconds) < 86400
+        labels: { severity: ticket }
+        annotations:
+          summary: 'A run of {{ $labels.name }} has failed within the last day'
+          description: 'Run althing workflows search --state failed --name {{ $labels.name }} --ended-within 1d. If a refusal such as a declined card is routine, catch it and return a result.'
+          runbook_url: 'docs/operations/runbook.md#althingworkflowfailedrecently'
       - alert: AlthingJobsWait
         expr: max by (cluster, queue) (time() - althing_queue_due_timestamp_seconds) > 900
         for: 120s

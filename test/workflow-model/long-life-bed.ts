@@ -2,6 +2,8 @@
 import type { Workflow, WorkflowContext, WorkflowOptions } from '../../src/blocks/workflows/index.ts'
 import { openLocalStore } from '../../src/blocks/open-stores.ts'
 import { TransactionService } from '../../src/blocks/transactions/index.ts'
+import { engine } from '../../src/blocks/workflows/api/workflow-service.ts'
+import { placeOf } from '../../src/blocks/workflows/model/run-record.ts'
 import { prefixRange, textFromBytes } from '../../src/core/base/bytes.ts'
 import { byCreation, readWholeRange } from '../../src/core/block/range-pages.ts'
 import { newestRelease } from '../../src/core/contracts/compatibility.ts'
@@ -59,6 +61,12 @@ export class LongLifeBed {
     const { store, jobs } = this.#jobs.reachedBy({ isCutOff: false })
     const parts = partsOfClient({ store, world: this.#world }, { compatibility })
     return (this.#service = new TransactionService(parts, jobs))
+  }
+
+  /** The ids of the failed runs that `doctor` and the alerts see. */
+  async lastFailed(): Promise<string[]> {
+    const found = await this.#service?.[engine].parts.runs.search.lastFailed({})
+    return found?.map(({ path }) => placeOf(path).id) ?? []
   }
 
   async deploy<Input, Result>(

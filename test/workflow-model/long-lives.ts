@@ -89,6 +89,18 @@ async function retention(bed: LongLifeBed): Promise<void> {
   expect(await statesOf(flow, ...kept)).toBe('gone,gone,gone,gone')
 }
 
+async function oldFailure(bed: LongLifeBed): Promise<void> {
+  const flow = await bed.deploy(async (workflow, lifeMs: number) => {
+    await workflow.sleep('life', lifeMs)
+    throw reject('declined')
+  })
+  await flow.start(dayMs, { id: 'old' })
+  await bed.sleep(1_000)
+  await Promise.all(Array.from({ length: 101 }, () => flow.start(0)))
+  await bed.sleep(dayMs)
+  expect(await bed.lastFailed()).toContain('old')
+}
+
 async function todaysDefinition(bed: LongLifeBed): Promise<void> {
   const body = async (workflow: WorkflowContext, periods: number): Promise<void> => {
     await workflow.waitFor('go')
@@ -192,6 +204,7 @@ export const longLives = {
   'a step outlasts an outage, unless it has a limit or gets a verdict': outage,
   'a bug before the first step parks the run, also beside an older setting': earlyBug,
   'failed and unresolved runs are kept for 90 days, unless keepFor is set': retention,
+  'the failure of an old run is found among many newer ones': oldFailure,
   "a run follows today's keepFor, unless its start gave one": todaysDefinition,
   'start tells an open run from an ended one, and replaces only that': returningCustomer,
   'earlier periods are readable until they expire or are erased': earlierPeriods,

@@ -294,7 +294,7 @@ class Scene {
     await this.#jobs.cutOff(this.#clients[1] as Client, forMs)
   }
 
-  /** The fix is deployed and the provider comes back. Only a setting before 0.5 needs a retry after that. */
+  /** The fix is deployed and the provider comes back. Only the oldest setting, and a race that lacked a compensation, need a retry. */
   async #outlast({ fixMs }: Trouble): Promise<void> {
     const [{ ledger }, loop] = [this, this.#loop]
     await loop.sleep(fixMs)
@@ -304,7 +304,11 @@ class Scene {
       await loop.sleep(Math.max(2_000, loop.monotonicMs() / 4))
       const open = [...ledger.current].filter(([, { end }]) => end === undefined)
       if (open.length + ledger.running === 0 && this.#jobs.isEmpty) return
-      for (const [id] of this.#hasOldest ? open : []) await this.#handle.retry(id)
+      for (const [id] of open) {
+        const { state, parked = '' } = await this.#handle.status(id)
+        const lackedCode = state === 'running' && parked.includes('dropped its compensate function')
+        if (this.#hasOldest || lackedCode) await this.#handle.retry(id)
+      }
     }
   }
 

@@ -5,6 +5,7 @@ import { erasure } from './erasure.ts'
 import { keptTypes } from './kept-types.ts'
 import { liveDeltas, liveOutput, liveParts } from './live-output.ts'
 import { largeItemsAndTellKeys } from './large-items.ts'
+import { longRuns } from './long-runs.ts'
 import { ownedWork } from './owned-work.ts'
 import * as queues from './queues.ts'
 import * as safeDefaults from './safe-defaults.ts'
@@ -42,6 +43,7 @@ export const scenarios: Scenarios = {
   largeItemsAndTellKeys,
   liveOutput,
   liveParts,
+  longRuns,
   openTurn,
   ownedWork,
   scheduledStarts,

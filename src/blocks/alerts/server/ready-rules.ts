@@ -324,10 +324,9 @@ export const readyRules: readonly AlertRule[] = [
     where: { state: 'parked' },
     by: ['name'],
     above: 0,
-    summary:
-      '{value} workflows or transactions of {name} are parked: they have stopped after an error, and wait for an operator',
+    summary: '{value} workflows or transactions of {name} are parked: an error has stopped them',
     advice:
-      'Run althing workflows list to see the errors. Fix the cause, then resume each one with althing workflows retry.',
+      'Run althing workflows list to see the errors. Most runs go on by themselves once the outage or bug is fixed. Use althing workflows retry for the rest.',
   },
   {
     name: 'AlthingTransactionsFailing',
@@ -335,10 +334,31 @@ export const readyRules: readonly AlertRule[] = [
     where: { state: 'failing' },
     by: ['name'],
     above: 0,
-    for: '10m',
-    summary: 'Steps of the workflow or transaction {name} have been failing for ten minutes',
+    // Ten attempts take at least four minutes.
+    for: '3m',
+    summary: 'Steps of the workflow or transaction {name} have been failing for three minutes',
     advice:
       'Run althing workflows list to see the errors. Until a transaction ends, the databases and services that take part in it may keep holding locks.',
+  },
+  {
+    name: 'AlthingWorkflowsFailed',
+    metric: 'althing_workflows_failed',
+    where: { cause: 'exhausted' },
+    by: ['name'],
+    above: 0,
+    summary: '{value} runs of {name} have failed, because a step used up its attempts or its time',
+    advice:
+      'Run althing workflows search --state failed --name {name}. Fix the cause, then resume or cancel each run.',
+  },
+  {
+    name: 'AlthingWorkflowFailedRecently',
+    metric: 'althing_workflow_failed_timestamp_seconds',
+    measure: 'age',
+    by: ['name'],
+    below: day,
+    summary: 'A run of {name} has failed within the last day',
+    advice:
+      'Run althing workflows search --state failed --name {name} --ended-within 1d. If a refusal such as a declined card is routine, catch it and return a result.',
   },
   {
     name: 'AlthingJobsWait',

@@ -5,7 +5,7 @@ import type { RunParts } from '../commits/run-parts.ts'
 import { placeOf, type ResumeChoices } from '../model/run-record.ts'
 import { awaitsRepair, isFailure } from '../model/run-rules.ts'
 import type { LateSignal, RunChange, RunHead, RunStore } from '../storage/run-store.ts'
-import type { RunSearch } from '../storage/run-search.ts'
+import type { FoundRun, RunSearch } from '../storage/run-search.ts'
 
 /** False: the run has changed. A full store notes nothing, and the sender still gets its refusal. */
 export function noteLateSignal(
@@ -76,8 +76,12 @@ type FailedRuns = Record<'exhausted' | 'rejected', number>
 
 /** By name: the failed runs that nobody has cancelled, among those that expire last. */
 export async function countFailed(search: RunSearch, options: CallOptions): Promise<Map<string, FailedRuns>> {
+  return countsOfFailed(await search.lastFailed(options))
+}
+
+export function countsOfFailed(runs: readonly FoundRun[]): Map<string, FailedRuns> {
   const counts = new Map<string, FailedRuns>()
-  for (const { path, record } of await search.lastFailed(options)) {
+  for (const { path, record } of runs) {
     const { name } = placeOf(path)
     const sum = counts.get(name) ?? { exhausted: 0, rejected: 0 }
     sum[record.hasExhaustedStep ? 'exhausted' : 'rejected'] += 1

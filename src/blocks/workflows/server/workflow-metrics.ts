@@ -3,7 +3,8 @@ import { blockMetrics, type Scrape } from '../../../server/metrics/block-metrics
 import { type Finding, ok, stuck, stuckFinding, warning } from '../../../server/diagnosis/finding.ts'
 import { counted } from '../../../core/base/counted.ts'
 import { type LeftRun, leftRuns } from '../engine/left-runs.ts'
-import { countFailed } from '../repair/late-requests.ts'
+import { placeOf } from '../model/run-record.ts'
+import { countFailed, countsOfFailed } from '../repair/late-requests.ts'
 import { KeySearch } from '../adapters/keys/key-search.ts'
 import { LeveledSearch } from '../adapters/leveled/leveled-search.ts'
 import { withRunLevel } from '../adapters/leveled/run-level.ts'
@@ -43,17 +44,41 @@ async function examine(search: RunSearch, scrape: Scrape): Promise<Finding[]> {
   ]
 }
 
+/** A name has one of these for its open runs, and one for its failed runs. */
+interface Reading extends Partial<Record<'open' | 'failing' | 'parked' | 'exhausted' | 'rejected', number>> {
+  readonly name: string
+  readonly lastFailedMs?: number
+}
+
+async function read(search: RunSearch, { timeoutMs }: Scrape): Promise<Reading[]> {
+  const [{ counts }, failed] = await Promise.all([
+    search.unfinished(0, true, { timeoutMs }),
+    search.lastFailed({ timeoutMs }),
+  ])
+  const lastOf = (name: string): number =>
+    Math.max(...failed.map(({ path, record }) => (placeOf(path).name === name ? (record.endMs ?? 0) : 0)))
+  return [
+    ...counts,
+    ...[...countsOfFailed(failed)].map(([name, sums]) => ({ name, ...sums, lastFailedMs: lastOf(name) })),
+  ]
+}
+
 export const plugin = blockMetrics({
-  read: (scrape) =>
-    withSearch(
-      scrape,
-      async (search) => (await search.unfinished(0, true, { timeoutMs: scrape.timeoutMs })).counts,
-    ),
+  read: (scrape) => withSearch(scrape, (search) => read(search, scrape)),
   examine: (scrape) => withSearch(scrape, (search) => examine(search, scrape)),
   table: {
     'transactions{name,state}': [
-      'Unfinished sagas and transactions, by state: open (all of them), failing, or parked (waiting for an operator)',
+      'Unfinished sagas and transactions, by state: open (all of them), failing, or parked (stopped by an error, until it passes or an operator acts)',
       (transactions) => byField(transactions, ['open', 'failing', 'parked']),
+    ],
+    'workflows_failed{name,cause}': [
+      'Failed runs that nobody has resumed or cancelled, among the 100 that expire last: exhausted (a step reached its limit), or rejected (by the code or a final HTTP error)',
+      (readings) => byField(readings, ['exhausted', 'rejected']),
+    ],
+    'workflow_failed_timestamp_seconds{name}': [
+      'When the latest of those failed runs ended',
+      (readings) =>
+        readings.map(({ name, lastFailedMs }) => [name, lastFailedMs && lastFailedMs / 1_000] as const),
     ],
   },
 })

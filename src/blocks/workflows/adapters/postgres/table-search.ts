@@ -188,7 +188,12 @@ export class TableSearch implements RunSearch {
     const schema = this.#schema
     const newest = `select * from ${schema}.runs where name = n.name and state = s.code order by started_ms desc limit ${fewRuns}`
     const isCancelled = `exists (select from ${schema}.run_signals c where c.name = r.name and c.id = r.id and c.kind = ${signalKinds.cancel})`
-    const rows = `select r.* from ${this.#each(codesOf.aborted)}, lateral (${newest}) r where not ${isCancelled} order by expires_ms desc limit ${fewRuns}`
+    const ofNames = `select r.name, r.id from ${this.#each(codesOf.aborted)}, lateral (${newest}) r`
+    // A run that has lived for years is not among the newest when it fails.
+    const lastEnded = `select name, id from ${schema}.runs where expires_ms is not null order by expires_ms desc limit ${fewRuns}`
+    const row = `select * from ${schema}.runs where name = k.name and id = k.id limit 1`
+    const rows = `select r.* from (${ofNames} union (${lastEnded})) k, lateral (${row}) r
+      where r.state in (${codesOf.aborted.join()}) and not ${isCancelled} order by expires_ms desc limit ${fewRuns}`
     return (await this.#runs(rows, 'r.expires_ms desc', [], options)).filter(({ record }) =>
       isFailure(record),
     )
