@@ -3,6 +3,7 @@
 //     owned/ID/START    a mark, written with the start of the work
 //     inbox/KEY         a notice, which replaces the mark in the commit that ends the work
 //
+// A workflow that ends in a host of its actor type skips that queue: see `Shortcut`.
 // A SQL transaction, or a release before 0.5, ends work without a notice. The hook finds those by their marks.
 import { detached } from '../../core/base/async-context.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
@@ -15,7 +16,15 @@ import {
   writtenAt,
 } from '../../core/block/key-operations.ts'
 import { checkedName, keySegment, randomId } from '../../core/block/names.ts'
-import type { Ending, EndingHook, Notice, Outcome, Ownership, WorkPort } from '../../core/block/owned-work.ts'
+import type {
+  Ending,
+  EndingHook,
+  Notice,
+  Outcome,
+  Ownership,
+  Shortcut,
+  WorkPort,
+} from '../../core/block/owned-work.ts'
 import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { forUpkeep } from '../../core/contracts/beat.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
@@ -53,6 +62,9 @@ interface WorkSource extends WorkPlace {
   erase(id: string): Promise<unknown>
   /** Runs before an owner hears of this work. */
   endOutput?(id: string): Promise<void>
+  /** Those of the running hooks, by {@link noticeQueueOf}. */
+  readonly shortcuts?: Map<string, Shortcut> | undefined
+  isBusy?(): boolean
 }
 
 const noticeQueue = { perKey: { concurrency: 1 }, attempts: 20, backoff: { max: '5m' }, results: { max: 0 } }
@@ -60,8 +72,12 @@ const maxResultChars = 64 * 1024
 const sweep = { everyMs: 10_000, marks: 50 }
 const forgotten: Outcome = { state: 'unknown', error: 'its outcome is no longer stored' }
 
-function keysOf({ queue }: WorkPlace, hook = ''): QueueKeys {
-  return new QueueKeys(`${queue}/endings/${hook}`)
+function noticeQueueOf({ queue }: WorkPlace, hook = ''): string {
+  return `${queue}/endings/${hook}`
+}
+
+function keysOf(place: WorkPlace, hook?: string): QueueKeys {
+  return new QueueKeys(noticeQueueOf(place, hook))
 }
 
 function markOf(work: Work): string {
@@ -73,13 +89,14 @@ export function markWrites(work: Work): Operation[] {
   return work.owner?.hook === undefined ? [] : [putJson(markOf(work), work)]
 }
 
-/** For the commit that ends or parks the work. */
-export function noticeWrites(world: World, work: Work, { state, error, result }: Outcome): Operation[] {
-  const { queue: _, ...known } = work
-  if (work.owner?.hook === undefined) return []
+function noticeOf(world: World, work: Work, { state, error, result }: Outcome): Notice {
   const fits = (result?.length ?? 0) <= maxResultChars
-  const notice: Notice = {
-    ...known,
+  return {
+    kind: work.kind,
+    name: work.name,
+    id: work.id,
+    owner: work.owner,
+    startedBy: work.startedBy,
     key: randomId(world, 16),
     atMs: world.clock.wallMs(),
     mark: markOf(work),
@@ -87,10 +104,30 @@ export function noticeWrites(world: World, work: Work, { state, error, result }:
     error,
     result: fits ? result : undefined,
   }
+}
+
+/** Like {@link noticeWrites}, for the first notice of a start. `undefined` unless its hook has a shortcut here. */
+export function shortcutWrites(
+  world: World,
+  shortcuts: ReadonlyMap<string, Shortcut> | undefined,
+  work: Work,
+  outcome: Outcome,
+): ReturnType<Shortcut> {
+  const shortcut = shortcuts?.get(noticeQueueOf(work, work.owner?.hook))
+  if (shortcut === undefined) return undefined
+  const notice = noticeOf(world, work, outcome)
+  const writes = shortcut(notice)
+  return writes && { compare: writes.compare, then: [deleteKey(notice.mark), ...writes.then] }
+}
+
+/** For the commit that ends or parks the work. */
+export function noticeWrites(world: World, work: Work, outcome: Outcome): Operation[] {
+  if (work.owner?.hook === undefined) return []
+  const notice = noticeOf(world, work, outcome)
   const header = { atMs: notice.atMs, key: work.id, traceparent: currentTraceparent() }
   const key = keysOf(work, work.owner.hook).of('inbox', notice.key)
   const put = { op: 'put', key, value: encodeRecord(header, JSON.stringify(notice)) } as const
-  return state === 'parked' ? [put] : [deleteKey(notice.mark), put]
+  return outcome.state === 'parked' ? [put] : [deleteKey(notice.mark), put]
 }
 
 /** For work whose last commit could not write the notice. */
@@ -124,7 +161,7 @@ export class Endings implements WorkPort {
     )
   }
 
-  listen(hook: string, hear: (notice: Notice, token: number) => unknown): EndingHook {
+  listen(hook: string, hear: (notice: Notice, token: number) => unknown, shortcut?: Shortcut): EndingHook {
     const keys = keysOf(this.#source, hook)
     const worker = this.#source
       .openQueue(keys.name, noticeQueue)
@@ -134,8 +171,17 @@ export class Endings implements WorkPort {
     const closed = new AbortController()
     void worker.closed.then(() => closed.abort())
     detached(() => void this.#sweep(keys, closed.signal))
-    const close = (): Promise<void> => worker.drain()
+    const { shortcuts } = this.#source
+    if (shortcut !== undefined) shortcuts?.set(keys.name, shortcut)
+    const close = (): Promise<void> => {
+      if (shortcuts?.get(keys.name) === shortcut) shortcuts?.delete(keys.name)
+      return worker.drain()
+    }
     return { close, [Symbol.asyncDispose]: close }
+  }
+
+  isBusy(): boolean {
+    return this.#source.isBusy?.() === true
   }
 
   async endingOf(notice: Notice): Promise<Ending> {

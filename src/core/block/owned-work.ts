@@ -1,6 +1,6 @@
 // How a workflow or job names its owner, and what the owner hears (docs/decisions/0147-endings-are-jobs.md).
 import { newOption } from '../contracts/call-options.ts'
-import type { Store } from '../contracts/store.ts'
+import type { Store, TxnRequest } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
 import { checkedName, randomId } from './names.ts'
 
@@ -67,11 +67,16 @@ export interface Notice extends Ownership, Outcome, Pick<Ending, 'kind' | 'name'
   readonly token?: number
 }
 
+/** What the commit that ends some work adds to tell its owner itself, without a job. `undefined`: it needs the job. */
+export type Shortcut = (notice: Notice) => Required<Pick<TxnRequest, 'compare' | 'then'>> | undefined
+
 /** What an owner needs of a workflow or queue. */
 export interface WorkPort extends Pick<Ending, 'kind' | 'name'> {
   readonly store: Store
-  /** `token` grows with each delivery. */
-  listen(hook: string, hear: (notice: Notice, token: number) => unknown): EndingHook
+  /** `token` grows with each delivery. Work that ends in this process may use `shortcut` for its first notice. */
+  listen(hook: string, hear: (notice: Notice, token: number) => unknown, shortcut?: Shortcut): EndingHook
+  /** This process works on it, and has no room for more. */
+  isBusy(): boolean
   endingOf(notice: Notice): Promise<Ending>
   /** Sends the ending `duplicate`, unless the open work with this id is the owner's. */
   reportDuplicate(id: string, ownership: Ownership): Promise<void>

@@ -17,7 +17,7 @@ export interface Unpacked {
 
 /** Fields that most actors never need. */
 export class ActivationExtras {
-  /** Small records that the actor has written, by key: the bounds of lists, and its timers. */
+  /** Small records by key, such as the bounds of lists and the timers. `null` for one that is absent. */
   records: Map<string, unknown> | undefined
   /** Read-only methods that are running. */
   readers: TransientSet<Attempt> | undefined

@@ -9,6 +9,7 @@ import { inTraceOf } from '../storage/batch-trace.ts'
 import { Batcher, beatsMs } from '../storage/batcher.ts'
 import { type PartitionStore, readInGroups } from '../storage/partition-store.ts'
 import type { Activation, Unpacked } from './activation.ts'
+import { firstRecordsOf, keepFirstRecords } from './first-records.ts'
 import type { OtherVersion } from './migration.ts'
 import { failWake, wake } from './wake-and-sleep.ts'
 
@@ -33,11 +34,12 @@ export class Loader {
       fullCount,
       lingerMs: (silo.settings.lingerMs ?? beatsMs.short) / 2,
       leader: () => silo.writer.beat,
-      fit: () => {
+      fit: (actors) => {
         const former = this.#formerParts()
-        return former === undefined
-          ? fullCount
-          : Math.max(1, Math.floor(txnOperationsMax / (silo.kind.parts.size + former.length + 1)))
+        const each = Math.max(1, silo.kind.parts.size + (former === undefined ? 0 : former.length + 1))
+        let room = txnOperationsMax
+        const count = actors.findIndex((actor) => (room -= each + firstRecordsOf(silo, actor).length) < 0)
+        return count === -1 ? actors.length : Math.max(1, count)
       },
       run: async (actors) => {
         const waking = actors.filter(({ phase }) => phase === 'activating')
@@ -74,10 +76,19 @@ export class Loader {
     const former = this.#formerParts()
     const keys: string[] = []
     for (const actor of actors) keys.push(...this.#keysOf(actor, former))
+    const partCount = keys.length / actors.length
+    let recordsAt = keys.length
+    const records = actors.map((actor) => {
+      const wanted = firstRecordsOf(this.#silo, actor)
+      if (keys.length + wanted.length > this.#silo.limits.txnOperationsMax) return []
+      keys.push(...wanted)
+      return wanted
+    })
     const requests = () => actors.flatMap(({ mailbox = [] }) => mailbox)
     const found = await inTraceOf(requests, () => readTogether(store, keys)).catch(() => undefined)
-    const partCount = keys.length / actors.length
     for (const [index, actor] of actors.entries()) {
+      const recordKeys = records[index] as string[]
+      const recordKvs = found?.slice(recordsAt, (recordsAt += recordKeys.length))
       if (actor.phase !== 'activating') continue
       let other: OtherVersion | undefined
       try {
@@ -91,6 +102,8 @@ export class Loader {
         failWake(this.#silo, actor, error)
         continue
       }
+      // A redo log may still change the records.
+      if (recordKvs !== undefined && other === undefined) keepFirstRecords(actor, recordKeys, recordKvs)
       wake(this.#silo, actor, actor.loaded.state, other)
     }
   }

@@ -6,6 +6,7 @@ import { DeliveryLoop } from './delivery-loop.ts'
 import { tellLetter, timerLetter } from './inbound-routes.ts'
 import { Outbox } from './outbox.ts'
 import { Relay } from './relay.ts'
+import { TimerWindow } from './timer-window.ts'
 
 /** Delivers all that commits leave to do: tells, timers, effects, and tells that must reach another home. */
 export class Deliveries {
@@ -14,6 +15,7 @@ export class Deliveries {
   readonly relay: Relay
   readonly #effects: DeliveryLoop
   readonly #loops: readonly DeliveryLoop[]
+  readonly #window: TimerWindow
   readonly #keys: ActorKeys
 
   constructor(silo: Silo) {
@@ -21,8 +23,10 @@ export class Deliveries {
     this.relay = new Relay(silo)
     this.outbox = new Outbox(silo)
     this.tells = new DeliveryLoop(silo, 'mail', (kv) => tellLetter(silo, kv))
-    this.#effects = new DeliveryLoop(silo, 'outbox', (kv) => this.outbox.letterOf(kv))
-    this.#loops = [this.tells, new DeliveryLoop(silo, 'due', (kv) => timerLetter(silo, kv)), this.#effects]
+    this.#window = new TimerWindow(silo.kind.ports, silo.world.clock, () => timers.resumeWaiting())
+    const timers = new DeliveryLoop(silo, 'due', (kv) => timerLetter(silo, kv), this.#window)
+    this.#effects = new DeliveryLoop(silo, 'outbox', (kv) => this.outbox.letterOf(kv), this.#window)
+    this.#loops = [this.tells, timers, this.#effects]
   }
 
   /** Looks for the partition's backlog. Call it again when its home changes, or a straggler has arrived. */
@@ -38,6 +42,7 @@ export class Deliveries {
 
   /** Call it every second. */
   tick(): void {
+    this.#window.tick()
     for (const loop of this.#loops) loop.tick()
   }
 

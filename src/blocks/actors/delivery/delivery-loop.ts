@@ -4,6 +4,7 @@ import { AddressedWatch, type Addressee } from '../../../core/block/addressed-wa
 import { deleteKey } from '../../../core/block/key-operations.ts'
 import { untilBeatMs, forUpkeep } from '../../../core/contracts/beat.ts'
 import type { KeyValue, Operation } from '../../../core/contracts/store.ts'
+import type { Timer } from '../../../core/contracts/world.ts'
 import type { Activation } from '../activation/activation.ts'
 import { orderOf, sortable, type Tray } from '../actor-keys.ts'
 import { shownMethod } from '../actor-parts.ts'
@@ -13,6 +14,8 @@ import type { Partition } from '../placement/partition.ts'
 import type { HomeLink } from '../storage/home-link.ts'
 import { type PartitionStore, readInGroups } from '../storage/partition-store.ts'
 import { DeliveryQueue, type Letter, type Pass } from './delivery-queue.ts'
+import type { TimerWindow } from './timer-window.ts'
+import { UpcomingTimers } from './upcoming-timers.ts'
 
 const pageSize = { min: 64, max: 1_024 }
 const maxRecent = 512
@@ -31,14 +34,19 @@ export class DeliveryLoop {
   /** `undefined` for a corrupt record. */
   readonly #letterOf: (kv: KeyValue) => Letter | undefined
   readonly #root: string
+  /** Timers and effects share one. */
+  readonly #window: TimerWindow | undefined
   readonly #queues = new Map<number, DeliveryQueue>()
   readonly #due = new Set<DeliveryQueue>()
+  /** They have timers to fire, and wait for room in the window. */
+  readonly #waiting = new Set<DeliveryQueue>()
   readonly #watches = new Map<HomeLink, AddressedWatch>()
   #inFlight = 0
   #isReading = false
 
-  constructor(silo: Silo, tray: Tray, letterOf: (kv: KeyValue) => Letter | undefined) {
+  constructor(silo: Silo, tray: Tray, letterOf: (kv: KeyValue) => Letter | undefined, window?: TimerWindow) {
     this.#silo = silo
+    this.#window = window
     this.#tray = tray
     this.#letterOf = letterOf
     this.#root = `${silo.kind.keys.root}${tray}/`
@@ -64,6 +72,7 @@ export class DeliveryLoop {
     const queue = this.#queues.get(index)
     queue?.watch?.stop()
     queue?.alarm?.timer.cancel()
+    queue?.dropUpcoming()
     this.#queues.delete(index)
   }
 
@@ -90,6 +99,18 @@ export class DeliveryLoop {
     }
   }
 
+  /** Call it when the window may have room again. */
+  resumeWaiting(): void {
+    if (this.#waiting.size === 0 || this.#room <= 0) return
+    const queues = [...this.#waiting]
+    this.#waiting.clear()
+    for (const queue of queues) this.#resume(queue)
+  }
+
+  get #room(): number {
+    return this.#tray === 'due' ? (this.#window?.room ?? Infinity) : Infinity
+  }
+
   /** A closing host and a stand-in still deliver effects, but start no tells or timers. */
   #mayDeliver({ partition }: DeliveryQueue): boolean {
     const { shutdown, parts } = this.#silo
@@ -113,6 +134,7 @@ export class DeliveryLoop {
         if (this.#tray === 'outbox') {
           if (event.type === 'delete') this.#ring(queue)
         } else if (event.type === 'put') this.#arrive(queue, event.kv)
+        else if (this.#tray === 'due') queue.forgetTimer(event.key)
       },
       missed: (revision) => {
         home.saw(revision)
@@ -127,6 +149,7 @@ export class DeliveryLoop {
 
   /** Revisions of different homes or shards cannot be compared, so their letters are always read. */
   #arrive(queue: DeliveryQueue, kv: KeyValue): void {
+    if (queue.upcoming !== undefined && kv.key > queue.upcoming.lastKey) return
     if (!queue.partition.store.isOrdered || kv.version > 1 || this.#tray === 'due')
       return this.#ring(queue, this.#untilDueMs(kv))
     queue.arrive(kv)
@@ -134,6 +157,13 @@ export class DeliveryLoop {
   }
 
   /** False if the queue must be read. */
+  #deliverKnown(queue: DeliveryQueue, share: number): boolean {
+    if (this.#tray !== 'due') return this.#deliverArrivals(queue)
+    if (this.#room > 0) return this.#fireUpcoming(queue, share)
+    this.#waiting.add(queue)
+    return true
+  }
+
   #deliverArrivals(queue: DeliveryQueue): boolean {
     if (queue.pass !== undefined) return false
     const kvs = queue.takeArrivals()
@@ -142,6 +172,30 @@ export class DeliveryLoop {
     queue.forgetDone()
     for (const kv of kvs) if (!queue.taken.has(kv.key)) this.#take(queue, skipped, kv)
     return true
+  }
+
+  /** False if the queue must be read. */
+  #fireUpcoming(queue: DeliveryQueue, share: number): boolean {
+    const { upcoming } = queue
+    if (upcoming === undefined || queue.isDirty) return false
+    const skipped = new Set(queue.partition.elsewhere.keys())
+    queue.forgetDone()
+    for (let kv = upcoming.first; kv !== undefined; kv = upcoming.first) {
+      const waitMs = this.#untilDueMs(kv)
+      if (waitMs > 0) this.#awaitUpcoming(queue, upcoming, waitMs)
+      if (waitMs > 0 || share-- <= 0 || this.#inFlight >= maxInFlight) return true
+      upcoming.delete(kv.key)
+      this.#take(queue, skipped, kv)
+    }
+    queue.isDirty = true
+    return false
+  }
+
+  #awaitUpcoming(queue: DeliveryQueue, upcoming: UpcomingTimers, delayMs: number): void {
+    upcoming.alarm ??= this.#after(delayMs, () => {
+      upcoming.alarm = undefined
+      this.#resume(queue)
+    })
   }
 
   /** Fake timers skip polls, so the next timer must be known however distant it is. */
@@ -160,28 +214,32 @@ export class DeliveryLoop {
       queue.isDirty = true
       return this.#resume(queue)
     }
-    const { clock, timers } = forUpkeep(this.#silo.world, Math.ceil(delayMs))
-    const atMs = clock.monotonicMs() + delayMs
+    const atMs = this.#silo.nowMs + delayMs
     if (!this.#mayDeliver(queue) || atMs >= (queue.alarm?.atMs ?? Infinity)) return
     queue.alarm?.timer.cancel()
     const ring = (): void => {
       queue.alarm = undefined
       this.#ring(queue)
     }
+    queue.alarm = { atMs, timer: this.#after(delayMs, ring) }
+  }
+
+  #after(delayMs: number, callback: () => void): Timer {
+    const { timers } = forUpkeep(this.#silo.world, Math.ceil(delayMs))
     const waitMs = this.#tray === 'due' ? Math.min(delayMs, horizonMs) : delayMs
-    queue.alarm = { atMs, timer: detached(() => timers.after(Math.ceil(waitMs), ring)) }
+    return detached(() => timers.after(Math.ceil(waitMs), callback))
   }
 
   #resume(queue: DeliveryQueue): void {
-    if (!this.#wantsRead(queue) || queue.isReading) return
+    if (!this.#wantsRead(queue) || queue.isReading || this.#waiting.has(queue)) return
     this.#due.add(queue)
     if (!this.#isReading) detached(() => void this.#readDue())
   }
 
   #wantsRead(queue: DeliveryQueue): boolean {
-    const { isDirty, hasArrivals, pass, recent } = queue
+    const { isDirty, hasArrivals, isRipe, pass, recent } = queue
     const hasRoom = recent.size < maxRecent && this.#inFlight < maxInFlight
-    return (isDirty || hasArrivals || pass !== undefined) && hasRoom && this.#mayDeliver(queue)
+    return (isDirty || hasArrivals || isRipe || pass !== undefined) && hasRoom && this.#mayDeliver(queue)
   }
 
   async #readDue(): Promise<void> {
@@ -192,7 +250,8 @@ export class DeliveryLoop {
     while (this.#due.size > 0 && !signal.aborted) {
       const queues = [...this.#due].slice(0, limits.txnOperationsMax)
       for (const queue of queues) this.#due.delete(queue)
-      const wanted = queues.filter((queue) => this.#wantsRead(queue) && !this.#deliverArrivals(queue))
+      const share = Math.ceil(this.#room / queues.length)
+      const wanted = queues.filter((queue) => this.#wantsRead(queue) && !this.#deliverKnown(queue, share))
       await readInGroups(this.#silo, wanted, 0, (some, store) => this.#tryToRead(some, store))
       await this.#silo.pause(untilBeatMs(world.clock, settings.deliveryLingerMs))
       for (const queue of queues) this.#resume(queue)
@@ -237,6 +296,7 @@ export class DeliveryLoop {
       const nowMs = world.clock.monotonicMs()
       const skipped = new Set(tray === 'outbox' ? [] : queue.partition.elsewhere.keys())
       queue.isDirty = false
+      queue.dropUpcoming()
       queue.pass = {
         next: key,
         revision: undefined,
@@ -255,11 +315,18 @@ export class DeliveryLoop {
   /** False if the rest of the queue is not due yet. */
   #takePage(queue: DeliveryQueue, pass: Pass, kvs: readonly KeyValue[]): boolean {
     const takenBefore = queue.taken.size
-    for (const kv of kvs) {
-      if (this.#inFlight >= maxInFlight) queue.isDirty = true
+    for (const [index, kv] of kvs.entries()) {
+      if (this.#inFlight >= maxInFlight) {
+        queue.isDirty = true
+        return false
+      }
       const waitMs = this.#untilDueMs(kv)
-      if (waitMs > 0) this.#ring(queue, waitMs)
-      if (waitMs > 0 || this.#inFlight >= maxInFlight) return false
+      if (waitMs > 0 || (this.#room <= 0 && !queue.taken.has(kv.key))) {
+        const rest = kvs.slice(index, index + pageSize.min).filter(({ key }) => !queue.taken.has(key))
+        queue.upcoming = new UpcomingTimers(rest)
+        if (waitMs > 0) this.#awaitUpcoming(queue, queue.upcoming, waitMs)
+        return false
+      }
       pass.next = `${kv.key}\0`
       if (kv.modRevision > (pass.revision ?? Infinity)) queue.isDirty = true
       else if (!queue.taken.has(kv.key)) this.#take(queue, pass.skipped, kv)
@@ -283,9 +350,11 @@ export class DeliveryLoop {
       return
     }
     this.#inFlight++
+    this.#window?.enter(letter)
     letter.deliver({
       partition: queue.partition,
       isWithdrawn: () => !this.#mayDeliver(queue) || queue.isHeld(letter),
+      waits: () => this.#window?.leave(letter),
       done: () => {
         queue.attempts.delete(kv.key)
         this.#end(queue, letter)
@@ -297,6 +366,7 @@ export class DeliveryLoop {
 
   #end(queue: DeliveryQueue, letter: Letter): void {
     this.#inFlight--
+    this.#window?.leave(letter)
     if (queue.end(letter)) queue.isDirty = true
     this.#resume(queue)
   }

@@ -5,6 +5,7 @@ import type { Failure } from '../dead-letters.ts'
 import type { Partition } from '../placement/partition.ts'
 import type { Failures } from '../retry-policy.ts'
 import type { HomeLink } from '../storage/home-link.ts'
+import type { UpcomingTimers } from './upcoming-timers.ts'
 
 /** A key that waits for delivery. */
 export interface Letter extends Pick<Failure, 'actor' | 'type' | 'target' | 'input'> {
@@ -19,6 +20,8 @@ export interface Delivery {
   readonly partition: Partition
   /** It must not start any more. */
   readonly isWithdrawn: () => boolean
+  /** Its method waits for something other than this host. */
+  readonly waits: () => void
   /** Its key has been deleted. */
   readonly done: () => void
   /** It did not start, so no attempt is counted. */
@@ -72,6 +75,8 @@ export class DeliveryQueue {
   isReading = false
   watch: { readonly home: HomeLink; stop(): void } | undefined
   alarm: { readonly atMs: number; readonly timer: Timer } | undefined
+  /** Only between passes. */
+  upcoming: UpcomingTimers | undefined
   readonly #accounts = new TransientMap<string, Account>()
   /** New letters that a commit or the watch has reported with their contents. */
   #arrived: KeyValue[] = []
@@ -83,6 +88,22 @@ export class DeliveryQueue {
 
   get hasArrivals(): boolean {
     return this.#arrived.length > 0
+  }
+
+  /** Its upcoming timers have something to do: the first is due, or none is left. */
+  get isRipe(): boolean {
+    return this.upcoming !== undefined && this.upcoming.alarm === undefined
+  }
+
+  /** For a deleted timer, which a read in flight may still find. */
+  forgetTimer(key: string): void {
+    this.upcoming?.delete(key)
+    if (this.isReading) this.forget('', [key])
+  }
+
+  dropUpcoming(): void {
+    this.upcoming?.alarm?.cancel()
+    this.upcoming = undefined
   }
 
   arrive(kv: KeyValue): void {

@@ -1,10 +1,12 @@
 import { detached } from '../../../core/base/async-context.ts'
-import type { Notice, WorkPort } from '../../../core/block/owned-work.ts'
+import { isAbsent } from '../../../core/block/key-operations.ts'
+import type { Notice, Shortcut, WorkPort } from '../../../core/block/owned-work.ts'
 import { currentTraceparent } from '../../../core/messages/message.ts'
-import { sortable } from '../actor-keys.ts'
+import { type MailRecord, sortable } from '../actor-keys.ts'
 import { builtIn } from '../actor-parts.ts'
 import { Teller } from '../calling/teller.ts'
 import type { Silo } from '../hosting/silo.ts'
+import { messageJson } from '../wire.ts'
 import { hookOf } from './starts.ts'
 
 /** Turns the endings of owned work into tells. A type that owns no work runs no hook. */
@@ -24,7 +26,10 @@ export class EndingHooks {
       if (this.#heard.has(port) || view.byKey?.has(kind.keys.owns(port.kind, port.name)) !== true) continue
       this.#heard.add(port)
       try {
-        const hook = detached(() => port.listen(hookOf(kind), (notice, token) => this.#tell(notice, token)))
+        const shortcut = port.store === this.#silo.store ? (notice: Notice) => this.#mail(notice) : undefined
+        const hook = detached(() =>
+          port.listen(hookOf(kind), (notice, token) => this.#tell(notice, token), shortcut),
+        )
         signal.addEventListener('abort', () => void hook.close())
       } catch (error) {
         void this.#silo.report("could not listen for the endings of actors' work", error)
@@ -32,18 +37,36 @@ export class EndingHooks {
     }
   }
 
-  /** The endings of one start form one flow. The token orders them, whichever hosts pass them on. */
-  async #tell(input: Notice, token: number): Promise<void> {
-    const { startedBy, owner, key } = input
-    if (startedBy === undefined) return
-    const record = {
-      id: startedBy.id,
-      method: builtIn.ended,
-      input: { ...input, token },
-      from: owner?.start,
-      traceparent: currentTraceparent(),
-    }
+  async #tell(notice: Notice, token: number): Promise<void> {
+    const tell = tellOf(notice, token)
+    if (tell === undefined) return
     this.#teller ??= new Teller(this.#silo.parts)
-    await this.#teller.store(record, `${sortable(token)}.${key}`, { key })
+    await this.#teller.store(tell.record, tell.order, { key: notice.key })
   }
+
+  /** The commit that ends the work happens once, so this tell needs no idempotency key. It precedes every token. */
+  #mail(notice: Notice): ReturnType<Shortcut> {
+    const { kind, view, store, limits } = this.#silo
+    const tell = tellOf(notice, 0)
+    if (tell === undefined || view.homes !== undefined || store.capabilities.sharded === true)
+      return undefined
+    const key = kind.keys.of('mail', this.#silo.partitionOf(tell.record.id), tell.order)
+    const value = Buffer.from(messageJson('input', tell.record, kind.dialect))
+    if (value.length > limits.valueBytesMax) return undefined
+    return { compare: [isAbsent(kind.keys.homes)], then: [{ op: 'put', key, value }] }
+  }
+}
+
+/** The endings of one start form one flow. The token orders them, whichever hosts pass them on. */
+function tellOf(notice: Notice, token: number): { record: MailRecord; order: string } | undefined {
+  const { startedBy, owner, key } = notice
+  if (startedBy === undefined) return undefined
+  const record = {
+    id: startedBy.id,
+    method: builtIn.ended,
+    input: { ...notice, token },
+    from: owner?.start,
+    traceparent: currentTraceparent(),
+  }
+  return { record, order: `${sortable(token)}.${key}` }
 }

@@ -53,7 +53,7 @@ export function timerLetter(silo: Silo, kv: KeyValue): Letter | undefined {
   if (typeof id !== 'string') return undefined
   const deliver = (delivery: Delivery): void => {
     const { partition } = delivery
-    const firing: Firing = {}
+    const firing: Firing = { waits: delivery.waits }
     const afterFailure = (error: unknown): Request | undefined => {
       const { timer } = firing
       if (timer === undefined || silo.rebalancer.movesFor(partition, timer.method)) return undefined

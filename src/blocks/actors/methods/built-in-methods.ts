@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import { exactJson } from '../../../core/base/exact-json.ts'
 import { jsonBytes } from '../../../core/base/json-bytes.ts'
 import type { Notice } from '../../../core/block/owned-work.ts'
+import { isThenable } from '../activation/activation.ts'
 import type { MailRecord } from '../actor-keys.ts'
 import { builtIn, type Request } from '../actor-parts.ts'
 import type { ActorTimer } from '../collection-types.ts'
@@ -18,6 +19,8 @@ import { Turn } from './turn.ts'
 /** One attempt to run an actor's earliest timer. It never leaves the host. */
 export interface Firing {
   timer?: ActorTimer
+  /** Called if the method is asynchronous, once it has had a turn of the event loop. */
+  readonly waits?: () => void
 }
 
 export type BuiltInMethod = (turn: Turn, input: never) => unknown
@@ -64,7 +67,9 @@ async function fireTimer(turn: Turn, firing: Firing): Promise<unknown> {
   timers.replace(timer.name, nextRepeat(timer, nowMs))
   const method = draft.silo.kind.methods.get(timer.method)
   if (method === undefined) throw missingMethod(timer.method)
-  return await method(turn, copyOf('input', timer.input, 'dated+types'))
+  const result: unknown = method(turn, copyOf('input', timer.input, 'dated+types'))
+  if (isThenable(result) && firing.waits !== undefined) draft.silo.world.timers.immediate(firing.waits)
+  return await result
 }
 
 /** Postpones the timer, so that it holds up none of the actor's others. */

@@ -35,7 +35,7 @@ export class Draft {
   readonly pending = new Set<Pending>()
   readonly #handles = new Map<string, unknown>()
   readonly #loaded = new Map<string, unknown>()
-  /** `undefined` for a record that must not be cached. */
+  /** `null` for a deleted record, and `undefined` for one that must not be cached. */
   readonly #written = new Map<string, unknown>()
   #marks: number
 
@@ -44,6 +44,21 @@ export class Draft {
     this.silo = silo
     this.owner = owner
     this.#marks = actor.marks
+  }
+
+  /** Caches a record that was read together with a waking actor. */
+  static preload(actor: Activation, key: string, kv: KeyValue | undefined): void {
+    if (kv !== undefined && kv.value.length > cached.maxBytes) return
+    try {
+      const record = kv === undefined ? null : decode(kv.value)
+      ;(actor.extend().records ??= new Map()).set(key, record)
+    } catch {
+      // The method that needs the record reads it again, and fails.
+    }
+  }
+
+  static noteListed(actor: Activation): void {
+    actor.marks |= marks.listed
   }
 
   /** A key among the actor's data. */
@@ -78,10 +93,13 @@ export class Draft {
     if (this.#mark(marks.versioned)) write.put(this.key('version'), jsonBytes(this.silo.kind.version))
   }
 
-  putRecord(write: Write, key: string, record: unknown): void {
+  putRecord(write: Write, key: string, record: unknown, isNeededSoon = true): void {
     const value = record === undefined ? undefined : jsonBytes(record, 'dated')
     write.put(key, value)
-    this.#written.set(key, (value?.length ?? 0) > cached.maxBytes ? undefined : record)
+    this.#written.set(
+      key,
+      isNeededSoon && (value?.length ?? 0) <= cached.maxBytes ? (record ?? null) : undefined,
+    )
   }
 
   /** A record as it was before this method. */
@@ -159,7 +177,7 @@ export class Draft {
   #has(key: string): boolean {
     if (this.#loaded.has(key)) return true
     const record = this.actor.extras?.records?.get(key)
-    if (record !== undefined) this.#loaded.set(key, record)
+    if (record !== undefined) this.#loaded.set(key, record ?? undefined)
     return record !== undefined
   }
 }

@@ -69,6 +69,7 @@ export class WorkflowEngine {
       store,
       openQueue: this.queues.openNotices,
       assertOpen: owner.assertOpen,
+      isBusy: (queue) => driver.isBusy(queue),
       start: (path, record) => driver.start(path, record),
       ended: (path, signal) =>
         driver.awaiting(

@@ -99,6 +99,7 @@ export interface HandleParts extends UpdateParts {
   readonly store: Store
   readonly openQueue: OpenNotices
   assertOpen(): void
+  isBusy(queue: string): boolean
   /** False: its id is known. */
   start(path: string, record: RunRecord): Promise<boolean>
   /** The run once it has ended; `undefined` if there is none. */
@@ -137,6 +138,8 @@ export class Workflow<Input = unknown, Result = unknown> {
       store: parts.store,
       world: parts.world,
       openQueue: parts.openQueue,
+      shortcuts: parts.jobs.shortcuts,
+      isBusy: () => parts.isBusy(form.queue),
       kind: 'workflow',
       name,
       queue: queueOf(name),

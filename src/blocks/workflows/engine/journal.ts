@@ -139,7 +139,8 @@ export class Journal {
     const { reader } = inbox
     return this.#inTurn(async () => {
       const unread = new Map<string, readonly [string, StoredSignal]>()
-      for (let mustRead = reader.hasUnread; ; mustRead = true) {
+      let mayShortcut = !this.reportsParked
+      for (let mustRead = reader.hasUnread; ; mustRead = true, mayShortcut = false) {
         if (mustRead) await inbox.read()
         // The function has decided to end because no such signal was there. A replay takes it.
         const isOvertaken =
@@ -158,7 +159,7 @@ export class Journal {
         const end = this.lifecycle.end({ state, result })
         const left = hasNextRun ? 'pass-on' : reader.exists ? 'clear' : 'empty'
         const outcome = await this.#commit(
-          { do: 'end', run, end, inbox: left, unread: [...unread.values()] },
+          { do: 'end', run, end, inbox: left, unread: [...unread.values()], mayShortcut },
           joined(
             { expect: [{ is: 'inbox-unchanged', inbox: reader }] },
             tellsParent ? toParent(parts, record, end) : {},

@@ -30,6 +30,10 @@ export class KeyShares {
     this.#concurrency = concurrency
   }
 
+  get isFull(): boolean {
+    return this.running >= this.#concurrency
+  }
+
   /** True: a later job has taken this one's place. That happens once to a task. */
   async yields(job: RunJob, queue: string, key: string, own = 0): Promise<boolean> {
     if (job.id.startsWith(prefix) || job.attempt > 1) return false

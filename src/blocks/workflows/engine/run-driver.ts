@@ -67,6 +67,7 @@ export class RunDriver {
   readonly #definitions = new Map<string, WorkflowDefinition>()
   /** By path. */
   readonly #fresh = new Map<string, Fresh>()
+  readonly #shares = new WeakMap<WorkflowDefinition, KeyShares>()
   readonly #cache = new RunCache()
   readonly #left: LeftRuns
 
@@ -108,6 +109,7 @@ export class RunDriver {
       retriesParked: options.parkAfter === undefined,
     }
     const shares = new KeyShares(this.parts, concurrency)
+    this.#shares.set(definition, shares)
     const handle = async (job: RunJob): Promise<void> => {
       // The workflow `a/b` shares its queue with the step `b` of the choreography `a`.
       if (!job.data.startsWith(ownPaths))
@@ -171,6 +173,12 @@ export class RunDriver {
       else if (fresh.hasBegun !== true)
         fresh.timeout = housekeepingTimers(world).after(freshMs, () => this.#endFresh(path, fresh))
     }
+  }
+
+  /** Whether this process's worker for the queue runs as many tasks as it may. */
+  isBusy(queue: string): boolean {
+    const definition = this.#definitions.get(queue)
+    return definition !== undefined && this.#shares.get(definition)?.isFull === true
   }
 
   /** Of a workflow that this process has just started. Resolves with its end, or with `undefined` if the store must be asked. */

@@ -1,12 +1,14 @@
 // What a run's commit tells those outside the engine: its owner, and its live output. These are jobs in queues' inboxes.
 import type { Operation } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
-import { markWrites, noticeWrites, type Work } from '../../queues/endings.ts'
+import { markWrites, noticeWrites, shortcutWrites, type Work } from '../../queues/endings.ts'
 import { encodeRecord } from '../../queues/job-record.ts'
 import { QueueKeys } from '../../queues/queue-keys.ts'
 import { parkedReason } from '../model/lifecycle.ts'
 import { placeOf, queueOf, runOutcome, type RunRecord } from '../model/run-record.ts'
+import type { Write } from './keyed-jobs.ts'
 import { jobKeyOf, type RunJobs } from './run-jobs.ts'
+import type { EndRun } from './run-store.ts'
 
 function workOf(path: string, { owner, startedBy }: RunRecord): Work {
   const { name, id } = placeOf(path)
@@ -18,9 +20,18 @@ export function ownerMark(path: string, record: RunRecord): Operation[] {
   return record.owner === undefined ? [] : markWrites(workOf(path, record))
 }
 
-/** For the commit that ends the run. */
-export function ownerNotice(world: World, path: string, ended: RunRecord, result?: string): Operation[] {
-  return ended.owner === undefined ? [] : noticeWrites(world, workOf(path, ended), runOutcome(ended, result))
+/** For the commit that ends the run. A shortcut could overtake an earlier notice, so it is only for a run that has sent none. */
+export function ownerNotice(
+  { world, jobs }: { readonly world: World; readonly jobs: RunJobs },
+  { run, end, mayShortcut }: EndRun,
+  ended: RunRecord,
+): Write {
+  if (ended.owner === undefined) return { compare: [], then: [] }
+  const [work, outcome] = [workOf(run.path, ended), runOutcome(ended, end.result)]
+  // A resume or restart leaves a `seed`, which `continueAsNew` drops.
+  const isFirst = mayShortcut === true && (ended.seed ?? ended.run) === undefined
+  const direct = isFirst ? shortcutWrites(world, jobs.shortcuts, work, outcome) : undefined
+  return direct ?? { compare: [], then: noticeWrites(world, work, outcome) }
 }
 
 export function parkedNotice(world: World, path: string, record: RunRecord): Operation[] {

@@ -1,6 +1,7 @@
 // A job only says "look at this run". The queue gives out one job of a run at a time, and again if its process dies.
 import type { ProcessRecord } from '../../../core/base/version.ts'
 import { digestOf } from '../../../core/block/digest.ts'
+import type { Shortcut } from '../../../core/block/owned-work.ts'
 import type { SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
 import type { CallOptions, Fence, WriteOptions } from '../../../core/contracts/store.ts'
 import type { Queue } from '../../queues/queue.ts'
@@ -121,6 +122,8 @@ export interface OwnTasks {
 
 /** The queue as the engine sees it. Jobs are added by `RunCommit.wake`. The test kit has one that skips time. */
 export interface RunJobs {
+  /** Of the owners' hooks in this process. */
+  readonly shortcuts?: Map<string, Shortcut>
   /** Routes jobs to the worker that has their run in memory. */
   readonly sticky?: {
     /** The name under which this process takes offers from now on. */

@@ -159,6 +159,8 @@ export interface EndRun {
   readonly inbox: 'empty' | 'clear' | 'pass-on'
   /** Kept for `restoreSignals`, unless the store is full. The ended record then has `hasKeptSignals`. */
   readonly unread?: readonly InboxEntry[]
+  /** It may tell its owner without a job. That adds a condition, so the caller must repeat a refused commit without this. */
+  readonly mayShortcut?: boolean
 }
 
 /** Everything that must agree. It takes effect as a whole if every condition holds, and otherwise not at all. */

@@ -245,7 +245,8 @@ export class KeyCommit {
       this.#minor.push(...parkedNotice(this.#parts.world, run.path, head))
   }
 
-  #end({ run: given, end, inbox }: EndRun): void {
+  #end(change: EndRun): void {
+    const { run: given, end, inbox } = change
     const [run, { world, jobs }] = [given as PagedRun, this.#parts]
     const { path } = run
     const result = end.result && run.stored(end.result)
@@ -262,9 +263,9 @@ export class KeyCommit {
       ...this.#releases,
       ...endedRuns.put(path, withoutCodes(ended), untilMs),
       ...expireHistory(ended, untilMs),
-      ...ownerNotice(world, path, ended, end.result),
       ...outputWake(world, jobs, path, ended),
     )
+    this.#include(ownerNotice(this.#parts, change, ended))
     this.#reindex(run, ended)
     // The run's worker may take some of them after all.
     if (kept && ended.state === 'terminated')

@@ -5,6 +5,7 @@ import { textFromBytes } from '../../../../core/base/bytes.ts'
 import { errorText } from '../../../../core/base/error-text.ts'
 import type { ProcessRecord } from '../../../../core/base/version.ts'
 import { putJson, recordIn } from '../../../../core/block/key-operations.ts'
+import type { Shortcut } from '../../../../core/block/owned-work.ts'
 import { keysIn } from '../../../../core/block/range-pages.ts'
 import { Service } from '../../../../core/block/service.ts'
 import { reportFailure } from '../../../../core/contracts/background-failure.ts'
@@ -74,6 +75,7 @@ const againMs = 500
 
 export class QueuedJobs implements KeyedJobs, TableJobs {
   readonly sticky: StickyJobs
+  readonly shortcuts = new Map<string, Shortcut>()
   readonly #queues: QueueService
   readonly #options: QueueServiceOptions
   readonly #ids: Uuids

@@ -297,7 +297,8 @@ export class TableCommit {
       this.#then.push(...parkedNotice(this.#parts.world, run.path, record))
   }
 
-  #end({ run, end, inbox, unread = [] }: EndRun): void {
+  #end(change: EndRun): void {
+    const { run, end, inbox, unread = [] } = change
     const [{ world, jobs }, { path }] = [this.#parts, run]
     const ended: RunRecord = { ...run.record, ...(unread.length > 0 && { hasKeptSignals: true }), ...end }
     this.releases = true
@@ -306,7 +307,8 @@ export class TableCommit {
       this.#change(path, 0, { do: 'clear', kind: inbox === 'clear' ? kinds.queued : kinds.named })
     for (const [id, { signal, value }] of unread)
       this.#send(path, kinds.kept, id || `signal-${digestOf(signal).slice(0, 32)}`, { signal, value })
-    this.#then.push(...ownerNotice(world, path, ended, end.result), ...outputWake(world, jobs, path, ended))
+    const notice = ownerNotice(this.#parts, change, ended)
+    this.withKeys(notice.compare, [...notice.then, ...outputWake(world, jobs, path, ended)])
   }
 
   /** Returns whether the run is parked afterwards. */

@@ -1,0 +1,158 @@
+import { expect, test } from 'vitest'
+import { prefixRange } from '../../../core/base/bytes.ts'
+import { isPresent } from '../../../core/block/key-operations.ts'
+import { type Notice, workPorts } from '../../../core/block/owned-work.ts'
+import { type App, overriding, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
+import type { Operation, Store } from '../../../core/contracts/store.ts'
+import { TransactionService } from '../../transactions/transaction-service.ts'
+import { ActorService } from '../actor-service.ts'
+import { idsOf } from '../actors.test-support.ts'
+import type { Letter } from './delivery-queue.ts'
+import { TimerWindow } from './timer-window.ts'
+
+/** Agents whose timer starts a turn. Their host is new, so they are asleep. `delay` holds up a transaction. */
+async function sleepingAgents(
+  plain: App,
+  dueInMs: readonly number[],
+  delay?: (then: readonly Operation[]) => unknown,
+) {
+  const sent: (readonly Operation[])[] = []
+  const txn: Store['txn'] = async (request, options) => {
+    sent.push(request.then ?? [])
+    await delay?.(request.then ?? [])
+    return await plain.store.txn(request, options)
+  }
+  const app = { ...plain, store: overriding(plain.store, { txn }) }
+  const { clock } = app.world
+  const seen = { woken: [] as string[], lateMs: new Map<string, number>(), ended: [] as string[], waiting: 0 }
+  const turns = new TransactionService(app).open('turn', (workflow) => workflow.step('think', () => 'done'))
+  const agents = new ActorService(app).open('agents', {
+    state: { dueMs: 0 },
+    partitions: 2,
+    targets: [turns],
+    wake: ({ id }) => void seen.woken.push(id),
+    methods: {
+      rest(self, { dueMs, method = 'act' }: { dueMs: number; method?: string }) {
+        self.set('dueMs', dueMs)
+        self.timers.set('next', { at: dueMs, method })
+      },
+      stay: (self) => self.timers.cancel('next'),
+      act(self) {
+        seen.lateMs.set(self.id, clock.wallMs() - self.state.dueMs)
+        self.startWorkflow(turns, null, { onEnd: 'remember' })
+      },
+      async wait() {
+        seen.waiting++
+        await sleep(app.world, 60_000)
+      },
+      remember(self) {
+        seen.ended.push(self.id)
+        self.timers.set('next', { after: '1h', method: 'act' })
+      },
+    },
+  })
+  const host = await agents.host()
+  const startMs = Math.ceil(clock.wallMs()) + 10_000
+  await Promise.all(dueInMs.map((ms, n) => agents.call(`a${n}`, 'rest', { dueMs: startMs + ms })))
+  await host.close()
+  await agents.host({ idle: '1s' })
+  await sleep(app.world, startMs - 1_000 - clock.wallMs())
+  sent.length = seen.woken.length = 0
+  const count = (op: Operation['op'], keys: RegExp) =>
+    sent.filter((then) => then.some((each) => each.op === op && keys.test(each.key))).length
+  return { agents, seen, startMs, count }
+}
+
+test('a turn reads its sleeping actor once, and ends in its mail', () =>
+  simulate(async (app) => {
+    const { seen, count } = await sleepingAgents(
+      app,
+      idsOf(100).map((_, n) => 200 * n),
+    )
+    await sleep(app.world, 22_000)
+    expect(new Set(seen.ended).size).toBe(100)
+    expect(seen.ended).toHaveLength(100)
+    expect(Math.max(...seen.lateMs.values())).toBeLessThan(200)
+    expect(count('range', /^\/actors\/|\/timers\/|\twork$|\twork\t[^\0]+$/)).toBe(100)
+    expect(count('range', /\/due\//)).toBeLessThan(10)
+    expect(count('put', /\/told\//)).toBe(0)
+  }))
+
+test('timers that a host has read ahead still follow their changes', () =>
+  simulate(async (app) => {
+    const { agents, seen, startMs } = await sleepingAgents(
+      app,
+      idsOf(8).map(() => 20_000),
+    )
+    await agents.call('a0', 'stay')
+    await agents.call('a1', 'rest', { dueMs: startMs + 5_000 })
+    await agents.call('a2', 'rest', { dueMs: startMs + 30_000 })
+    await sleep(app.world, 35_000)
+    expect([seen.ended[0], seen.ended.at(-1), seen.ended.length]).toEqual(['a1', 'a2', 7])
+    expect(Math.min(...seen.lateMs.values())).toBeGreaterThanOrEqual(0)
+    expect(Math.max(...seen.lateMs.values())).toBeLessThan(200)
+    expect(seen.woken.filter((id) => id === 'a0')).toHaveLength(1)
+  }))
+
+test('due timers wait in the store while their starts are behind', () =>
+  simulate(async (app) => {
+    let maxBacklog = 0
+    const { seen } = await sleepingAgents(
+      app,
+      idsOf(900).map(() => 0),
+      async (then) => {
+        if (!then.some(({ op, key }) => op === 'delete' && key.includes('/outbox/'))) return
+        await sleep(app.world, 100)
+        const outbox = prefixRange('/althing/actors/agents/outbox/')
+        maxBacklog = Math.max(maxBacklog, (await app.store.range({ ...outbox, countOnly: true })).count)
+      },
+    )
+    await sleep(app.world, 15_000)
+    expect(seen.ended).toHaveLength(900)
+    expect(maxBacklog).toBeGreaterThan(100)
+    expect(maxBacklog).toBeLessThan(600)
+  }))
+
+test('timers whose methods wait leave room for the others', () =>
+  simulate(async (app) => {
+    const { agents, seen } = await sleepingAgents(app, [])
+    const dueMs = Math.ceil(app.world.clock.wallMs()) + 5_100
+    await Promise.all(idsOf(700).map((id) => agents.call(id, 'rest', { dueMs, method: 'wait' })))
+    await sleep(app.world, dueMs + 300 - app.world.clock.wallMs())
+    expect(seen.waiting).toBe(700)
+  }))
+
+test('a full worker slows timers down only in a process that is never idle, and never stops them', () => {
+  const state = { nowMs: 0, idleMs: 0, isBusy: true }
+  const clock = { monotonicMs: () => state.nowMs, wallMs: () => 0, idleMs: () => state.idleMs }
+  const window = new TimerWindow([{ isBusy: () => state.isBusy }], clock, () => {})
+  const roomAfter = (idleMs: number) => {
+    Object.assign(state, { nowMs: state.nowMs + 1_000, idleMs: state.idleMs + idleMs })
+    window.tick()
+    return window.room
+  }
+  expect([roomAfter(0), roomAfter(500), roomAfter(10)]).toEqual([512, 512, 16])
+  state.isBusy = false
+  expect(window.room).toBe(512)
+  for (let n = 0; n < 600; n++) window.enter({ type: 'workflow' } as Letter)
+  expect(window.room).toBe(16)
+})
+
+test('an ending whose shortcut is refused takes the queue, and repeats no step', () =>
+  simulate(async (app) => {
+    const counts = { steps: 0, shortcuts: 0 }
+    const heard: Notice[] = []
+    const turns = new TransactionService(app).open('turn', (run) => run.step('think', () => ++counts.steps))
+    workPorts.get(turns)?.listen(
+      'owner',
+      (notice) => heard.push(notice),
+      () => {
+        counts.shortcuts++
+        return { compare: [isPresent('no such key')], then: [] }
+      },
+    )
+    await turns.run(null, { onEnd: 'owner' })
+    await sleep(app.world, 3_000)
+    expect(counts).toEqual({ steps: 1, shortcuts: 1 })
+    expect(heard).toMatchObject([{ state: 'completed', result: '1' }])
+  }))
