@@ -22,9 +22,11 @@ import type { MasterKey } from '../core/contracts/secret-keys.ts'
 import {
   assertGuarantees,
   type Guarantee,
+  guarantees,
   missingGuarantees,
   acceptedByEnvironment,
 } from '../core/block/guarantees.ts'
+import { dryStart, dryStartKey } from '../core/block/dry-start.ts'
 import { Holders } from '../core/leases/holders/holders.ts'
 import { LeaseKeeper } from '../core/leases/lease-keeper.ts'
 import { type BlockName, type Blocks, blocks } from './services.ts'
@@ -215,6 +217,14 @@ export async function open(target: string | OwnClient, options: OpenOptions = {}
   if (options.logger !== undefined) applicationLogger(options.logger)
   if (typeof (options.keepDates ?? false) !== 'boolean')
     throw invalidArgument('keepDates', options.keepDates, 'true or false')
+  const dry = dryStartKey in options ? undefined : dryStart()
+  if (dry !== undefined) {
+    dry.opened(typeof target === 'string' ? target : undefined)
+    const { silentEngine } = await lateModule(() => import('../engines/open/awaited-store.ts'))
+    const { store, world } = silentEngine(options)
+    const { compatibility, keepDates, configKeys } = options
+    return new Althing(store, world, { compatibility, keepDates, configKeys, accept: guarantees })
+  }
   const observers = await observersOf(kind.schemes[0], options)
   const pairedLog = await pairedLogOf(options)
   let pairedBlobs: PairedBlobs | undefined

@@ -1,5 +1,5 @@
 import type { Block } from '../declaration.ts'
-import type { ServerModule } from '../late-parts.ts'
+import type { LateCommand, ServerModule } from '../late-parts.ts'
 import { workflowAdapters } from './adapters/workflow-adapters.ts'
 import { TableRunMover } from './server/table-run-mover.ts'
 import { workflowInventory } from './workflow-inventory.ts'
@@ -16,5 +16,11 @@ export const workflows = {
   reserve: { workflows: { inFlight: ['transactions/open/'], upkeep: ['transactions/(index|list)-repair$'] } },
   operations: { transactions: () => import('./operations/workflow-operations.ts') },
   metrics: { transactions: (): ServerModule => import('./server/workflow-metrics.ts') },
-  commandGroups: { transactions: { name: 'workflows', alias: 'tx' } },
+  commandGroups: {
+    transactions: {
+      name: 'workflows',
+      alias: 'tx',
+      more: [async (): LateCommand => (await import('./cli/workflow-commands.ts')).registerWorkflowCommands],
+    },
+  },
 } satisfies Block

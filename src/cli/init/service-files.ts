@@ -59,6 +59,7 @@ function packageJson({ name, template, framework, althing }: Service): object {
     engines: manifest.engines,
     scripts: {
       build: 'tsc',
+      'check-workflows': 'tsc && althing workflows check dist/main.js',
       lint: 'oxlint src',
       start: 'tsc && node --enable-source-maps dist/main.js',
       // Node.js 20 takes no patterns, and later versions no folders.

@@ -831,6 +831,21 @@ export const differences = {
     after:
       "`continueAsNew` keeps the history for `keepFor`, and the next run's keys survive a restore. A repeated `start` also returns `existing`.",
   },
+  'workflow-deploys': {
+    since: '0.7',
+    blocks: ['workflows'],
+    before:
+      'A stored input is not checked again. A guard that was false stays false. A worker that cannot replay a run parks it at once, and offers `skip`.',
+    after:
+      'A stored input that the schema refuses parks its run. A guard in a loop turns true in the next round. A run goes to a worker that can replay it, and `skip` is offered only if it repeats nothing.',
+  },
+  'run-states': {
+    since: '0.7',
+    blocks: ['workflows'],
+    before:
+      'A search for `running` or `compensating` also finds queued and parked runs. The command shows `aborted` and `delayed`.',
+    after: "A search and the `workflows` command go by a run's `runState`, as the SQL view does.",
+  },
 } as const satisfies Record<string, DifferenceRow>
 
 export type Difference = keyof typeof differences

@@ -1,5 +1,6 @@
 // `awaitStore: false`: a process starts although its store is down (docs/decisions/0191-one-view-of-the-stores-health.md).
 import { checkTimeout } from '../../cluster/store/deadline.ts'
+import { decorated } from '../../core/base/decorated.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { loopFailed } from '../../core/contracts/background-failure.ts'
@@ -40,6 +41,16 @@ export async function openEventually(
   const opening: Opening = { ...target, world, timeoutMs, opened, closing, slot, checks: [] }
   void keepOpening(opening, first, connect)
   return { world, store: standInStore(opening) }
+}
+
+/** An engine whose calls wait for ever, and which logs nothing. */
+export function silentEngine(options: Pick<EngineOptions, 'compatibility'>): Engine {
+  const world = withCompatibility(quietWorld('.', { logger: { log() {} } }), options)
+  const never = { opened: createDeferred<Store>(), closing: sharedAbortController(), timeoutMs: 2 ** 30 }
+  const slot = { whyDown: { error: undefined } }
+  const store = standInStore({ scheme: 'postgresql', source: '//none', world, ...never, slot, checks: [] })
+  // Without a view of its health, no call fails early.
+  return { world, store: decorated(store, { control: undefined }) }
 }
 
 async function keepOpening(opening: Opening, first: Promise<Engine>, connect: Connect): Promise<void> {

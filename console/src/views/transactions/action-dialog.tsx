@@ -47,7 +47,7 @@ export function ActionDialog({
     result: result || undefined,
     reason: reason || undefined,
   }
-  const runsAgain = asked.action === 'resume' || choice === 'restart'
+  const runsAgain = asked.action === 'resume' || choice === 'restart' || choice === 'skip'
   const { value: plan, problem } = useAnswer(preview, runsAgain ? asked : undefined)
   return (
     <Dialog

@@ -60,7 +60,7 @@ export function applyToOne(
 }
 
 export async function previewOne(run: Run, { action, step, result, repeat, keep }: Asked): Promise<Plan> {
-  const { resume, restart } = blocks.transactions
+  const { resume, restart, skipPlan } = blocks.transactions
   const dry = { ...run, dryRun: true }
   const {
     repeats = [],
@@ -68,7 +68,9 @@ export async function previewOne(run: Run, { action, step, result, repeat, keep 
     undecided = [],
   } = await (action === 'resume'
     ? resume({ ...dry, repeat, keep, skip: step, result })
-    : restart({ ...dry, step }))
+    : action === 'skip'
+      ? skipPlan(run).then((plan) => ({ ...plan, undecided: [] }))
+      : restart({ ...dry, step }))
   return {
     undecided,
     steps: [

@@ -98,12 +98,16 @@ export function retriedError({ steps }: WorkflowStatus): string | undefined {
 }
 
 export function StateBadge(status: WorkflowStatus) {
-  const { state, parked, isQueued, dueMs } = status
-  if (dueMs !== undefined) return <Badge tone="plain">{t('delayed')}</Badge>
-  if (isQueued === true) return <Badge tone="plain">{t('queued')}</Badge>
-  if (parked !== undefined) return <Badge tone="bad">{t('parked')}</Badge>
-  if (retriedError(status) !== undefined) return <Badge tone="warn">{t('failing')}</Badge>
-  return <Badge tone={state === 'running' || state === 'completed' ? 'ok' : 'warn'}>{t(state)}</Badge>
+  const { runState, dueMs } = status
+  const tones = { queued: 'plain', running: 'ok', completed: 'ok', parked: 'bad' } as const
+  const isFailing = runState === 'running' && retriedError(status) !== undefined
+  return (
+    <>
+      <Badge tone={runState in tones ? tones[runState as keyof typeof tones] : 'warn'}>{t(runState)}</Badge>{' '}
+      {dueMs === undefined ? null : <Badge tone="plain">{t('delayed')}</Badge>}
+      {isFailing ? <Badge tone="warn">{t('failing')}</Badge> : null}
+    </>
+  )
 }
 
 /** Earlier pages of steps and runs before a `continueAsNew` may have started children too. */

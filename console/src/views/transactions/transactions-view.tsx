@@ -25,18 +25,29 @@ import { retriedError, StateBadge, TransactionView } from './transaction-view.ts
 const states = [
   'all',
   'open',
+  'queued',
   'running',
-  'failing',
   'parked',
   'compensating',
   'completed',
   'failed',
-  'aborted',
+  'cancelled',
+  'timed-out',
   'terminated',
+  'failing',
+  'aborted',
   'unresolved',
 ] as const
 type State = (typeof states)[number]
-const endedStates: readonly State[] = ['completed', 'failed', 'aborted', 'terminated', 'unresolved']
+const endedStates: readonly State[] = [
+  'completed',
+  'failed',
+  'cancelled',
+  'timed-out',
+  'aborted',
+  'terminated',
+  'unresolved',
+]
 const pageSize = 50
 
 /** The runs that the filters in the address find, or the one that it names. */
@@ -205,7 +216,8 @@ function ForAll({ query, onDone }: ForAllProps) {
   const choices: Choice[] = endedStates.includes(query.state)
     ? ['restart']
     : ['retry', 'skip', 'cancel', 'force', 'restart', 'terminate']
-  if (['failed', 'aborted', 'terminated', 'parked'].includes(query.state)) choices.unshift('resume')
+  if (['failed', 'timed-out', 'aborted', 'terminated', 'parked'].includes(query.state))
+    choices.unshift('resume')
   return (
     <>
       <Panel title={t('forAll')} isPadded>

@@ -66,6 +66,9 @@ export interface WorkflowHistory extends Omit<WorkflowStatus, 'steps'> {
     readonly startMs: number
     readonly checkedFrom: number
     readonly isFinal: boolean
+    /** How many calls of each guard in a loop have returned false. */
+    readonly guards?: Readonly<Record<string, number>>
+    readonly isInputUnchecked?: boolean
     readonly draws?: Readonly<Record<string, Pick<StepRecord, 'draws' | 'drawn'>>>
     /** The stored text of the input and step results that hold dates or collections, which a history saved as JSON would lose. */
     readonly dated?: Readonly<Record<string, string>>
@@ -75,6 +78,7 @@ export interface WorkflowHistory extends Omit<WorkflowStatus, 'steps'> {
 export function historyOf(path: string, record: RunRecord): WorkflowHistory {
   const status = statusOf(path, record)
   const { parent, run, patches = [], checkedFrom = record.steps.length } = record
+  const guards = patches.flatMap(([name, , calls]) => (calls === undefined ? [] : [[name, calls] as const]))
   const drawing = record.steps.filter(({ draws, drawn }) => draws ?? drawn)
   return {
     ...status,
@@ -95,6 +99,8 @@ export function historyOf(path: string, record: RunRecord): WorkflowHistory {
       isFinal: record.isFinal === true || record.finalAt !== undefined,
       draws: Object.fromEntries(drawing.map(({ index, draws, drawn }) => [index, { draws, drawn }])),
       ...datedValues(record),
+      ...(guards.length > 0 && { guards: Object.fromEntries(guards) }),
+      ...(record.isInputUnchecked && { isInputUnchecked: true }),
     },
   }
 }
@@ -110,7 +116,7 @@ function datedValues({ input, steps }: RunRecord): Pick<WorkflowHistory['replay'
 export function recordOf(history: WorkflowHistory): RunRecord {
   if (!Array.isArray(history?.steps) || typeof history.replay?.seed !== 'string')
     throw invalidArgument('history', typeof history, "the result of a workflow's history(id)")
-  const { seed, startMs, checkedFrom, isFinal, draws, dated } = history.replay
+  const { seed, startMs, checkedFrom, isFinal, draws, dated, guards = {} } = history.replay
   const steps = history.steps.map((step: StepHistory, index): StepRecord => {
     const { name, kind, atMs, endMs, order, outcome, attempts } = step
     const state: Attempts['state'] = outcome === 'lost' ? 'failed' : (outcome ?? 'open')
@@ -135,7 +141,7 @@ export function recordOf(history: WorkflowHistory): RunRecord {
     isFinal,
     input: dated?.['input'] ?? jsonText({ keepDates: true }, 'input', history.input, Infinity),
     shared: exactJson(history.published) || undefined,
-    patches: history.patches.map((name) => [name, 0]),
+    patches: history.patches.map((name) => [name, 0, Object.hasOwn(guards, name) ? guards[name] : 0]),
   }
 }
 

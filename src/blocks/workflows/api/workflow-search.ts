@@ -2,6 +2,7 @@ import type { Duration } from '../../../core/base/duration.ts'
 import type { Lenient } from '../../../core/base/lenient.ts'
 import { checkedName, shortText } from '../../../core/block/names.ts'
 import { callOptions } from '../../../core/contracts/call-options.ts'
+import { keeps } from '../../../core/contracts/compatibility.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { checkOneOf } from '../../../core/contracts/log-arguments.ts'
@@ -11,10 +12,17 @@ import type { World } from '../../../core/contracts/world.ts'
 import { parkedReason } from '../model/lifecycle.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { pathOf, type RunRecord } from '../model/run-record.ts'
-import { isInState, searchStates } from '../model/run-states.ts'
+import { isInState, type SearchState, searchStates } from '../model/run-states.ts'
 import { checkedTags } from '../model/run-tags.ts'
 import type { FoundRun, RunQuery } from '../storage/run-search.ts'
-import { statusOf, worded, type WorkflowStatus } from '../model/workflow-status.ts'
+import {
+  runStateOf,
+  statusOf,
+  worded,
+  type WorkflowState,
+  workflowStates,
+  type WorkflowStatus,
+} from '../model/workflow-status.ts'
 
 /** Filters for `workflows.search`. */
 export interface WorkflowQuery extends CallOptions {
@@ -44,11 +52,31 @@ export interface WorkflowQuery extends CallOptions {
   readonly cursor?: string
 }
 
+/** A {@link WorkflowQuery} that takes every state of a run. */
+export interface WorkflowRunQuery extends Omit<WorkflowQuery, 'state'> {
+  /**
+   * Matches only runs with this `runState`, or those that are `open`, `failing`, `aborted` or `unresolved`. Before
+   * `compatibility: '0.7'`, `running` and `compensating` also match queued and parked runs.
+   */
+  readonly state?: WorkflowState | SearchState
+}
+
+export const queryStates = [...new Set([...workflowStates, ...searchStates])]
+
+/** These states have no index of their own. */
+const indexedAs: Readonly<Record<string, SearchState>> = {
+  queued: 'running',
+  cancelled: 'aborted',
+  'timed-out': 'aborted',
+}
+
 /** One page of search results. */
 export interface WorkflowPage {
   /**
    * The matches, in the query's `order`. For long histories, `steps` has only the newest and the running steps.
    */
+  readonly runs: readonly WorkflowStatus[]
+  /** The same list as `runs`, under its earlier name. */
   readonly transactions: readonly WorkflowStatus[]
   /** Pass this to fetch the next page. More results may follow even if this page is empty. */
   readonly cursor?: string
@@ -61,7 +89,9 @@ export interface Unfinished {
     readonly failing: number
     readonly parked: number
   }[]
-  /** The unfinished transactions: parked ones first, then those with a failing step, then the oldest. */
+  /** The unfinished runs: parked ones first, then those with a failing step, then the oldest. */
+  readonly runs: readonly WorkflowStatus[]
+  /** The same list as `runs`, under its earlier name. */
   readonly transactions: readonly WorkflowStatus[]
 }
 
@@ -84,23 +114,38 @@ const queryNames = [
 
 export async function searchWorkflows(
   { runs, world }: RunParts,
-  query: WorkflowQuery,
+  query: WorkflowRunQuery,
 ): Promise<WorkflowPage> {
   query = callOptions(world, query, queryNames, 'refuse')
   const { signal, timeoutMs } = query
-  const checked = checkedQuery(query, world.clock.wallMs())
+  const checked = checkedQuery(query, world)
   const { runs: found, ...next } = await runs.search.page(checked, { signal, timeoutMs })
-  return { transactions: statusesOf(world, found), ...next }
+  return withRuns(world, found, next)
+}
+
+/** Programs of earlier releases compare and send whole results, so for them `runs` is not enumerable. */
+export function withRuns<Rest extends object>(
+  world: World,
+  found: readonly FoundRun[],
+  rest: Rest,
+): Rest & Pick<WorkflowPage, 'runs' | 'transactions'> {
+  const runs = statusesOf(world, found)
+  const enumerable = !keeps(world, 'run-states')
+  return Object.defineProperty({ runs, transactions: runs, ...rest }, 'runs', { enumerable })
 }
 
 export function statusesOf(world: World, runs: readonly FoundRun[]): WorkflowStatus[] {
   return runs.map(({ path, record }) => worded(world, statusOf(path, record)))
 }
 
-function checkedQuery(query: WorkflowQuery, nowMs: number): RunQuery {
+function checkedQuery(query: WorkflowRunQuery, world: World): RunQuery {
+  const nowMs = world.clock.wallMs()
   const { name, state, key, order, olderThan, newerThan, endedWithin, cursor } = query
   const limit = wholeNumber('limit', query.limit ?? 100, 1, 1_000)
-  if (state !== undefined) checkOneOf('state', state, searchStates)
+  if (state !== undefined) checkOneOf('state', state, queryStates)
+  const index = state && (indexedAs[state] ?? (state as SearchState))
+  const isExact =
+    index !== state || (!keeps(world, 'run-states') && (state === 'running' || state === 'compensating'))
   if (order !== undefined) checkOneOf('order', order, ['newest'])
   if (key !== undefined) checkedName('key', key)
   const [tags, parent] = [checkedTags(query.tags), parentPathOf(query.parent)]
@@ -115,9 +160,9 @@ function checkedQuery(query: WorkflowQuery, nowMs: number): RunQuery {
     if ((record.endMs ?? -Infinity) < endedMs) return false
     if (!(parkedReason(record) ?? record.error ?? record.bug?.text ?? '').includes(part)) return false
     if (record.atMs > toMs || record.atMs < fromMs) return false
-    return state === undefined || isInState(record, state)
+    return isExact ? runStateOf(record) === state : index === undefined || isInState(record, index)
   }
-  return { name, state, key, tags, parent, started: { fromMs, toMs }, order, matches, limit, cursor }
+  return { name, state: index, key, tags, parent, started: { fromMs, toMs }, order, matches, limit, cursor }
 }
 
 function parentPathOf(parent: WorkflowQuery['parent']): string | undefined {

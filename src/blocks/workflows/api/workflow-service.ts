@@ -30,6 +30,8 @@ import type {
   WorkflowSchemas,
   WorkflowWith,
 } from './typed-signals.ts'
+import { formerNames } from '../engine/replay.ts'
+import { withFormerNames } from './former-names.ts'
 import { Workflow } from './workflow.ts'
 import type { WorkflowContext } from '../engine/workflow-context.ts'
 import { WorkflowEngine } from './workflow-engine.ts'
@@ -37,10 +39,11 @@ import { workflowDefaults, workflowOptionNames, type WorkflowOptions } from '../
 import {
   type EarlierQuery,
   searchWorkflows,
-  statusesOf,
   type Unfinished,
   type WorkflowPage,
   type WorkflowQuery,
+  type WorkflowRunQuery,
+  withRuns,
 } from './workflow-search.ts'
 import type { WorkflowStatus } from '../model/workflow-status.ts'
 
@@ -124,28 +127,31 @@ export abstract class WorkflowService extends Service {
     body?: (workflow: never, input: Input) => Promise<Result>,
     options: WorkflowOptions & WorkflowSchemas = {},
   ): Workflow<Input, Result> {
-    assertKnownOptions(options, [...workflowOptionNames, 'schema', 'signals'])
+    assertKnownOptions(options, [...workflowOptionNames, 'schema', 'signals', 'formerly'])
+    const formerly = formerNames(options.formerly)
+    if (formerly.includes(name))
+      throw invalidArgument('formerly', name, "another name than the workflow's own")
     const { keepMs } = workflowDefaults(options)
     const schema = options.schema === undefined ? undefined : checkedSchema('schema', options.schema)
     const signals = options.signals === undefined ? undefined : checkedSchemas('signals', options.signals)
-    const stops =
-      body === undefined
-        ? []
-        : [this[engine].drive({ name }, body as WorkflowDefinition['body'], options, true)]
-    return new Workflow(
-      this[engine].parts,
-      name,
-      {
+    const handleOf = (each: string): Workflow<Input, Result> => {
+      const place = { name: each, family: [name, ...formerly] }
+      const stops =
+        body === undefined
+          ? []
+          : [this[engine].drive(place, body as WorkflowDefinition['body'], options, true)]
+      const form = {
         kind: 'saga',
         output: options.output,
-        queue: queueOf(name),
+        queue: queueOf(each),
         keepMs,
         isDefinition: body !== undefined,
         schema,
         signals,
-      },
-      stops,
-    )
+      } as const
+      return new Workflow(this[engine].parts, each, form, stops)
+    }
+    return withFormerNames(this[engine].parts, handleOf(name), formerly.map(handleOf))
   }
 
   /** @deprecated Use `open`. */
@@ -224,14 +230,16 @@ export abstract class WorkflowService extends Service {
     } = callOptions(this.world, given, ['limit', 'quick', ...callNames])
     this.assertOpen()
     const { counts, runs } = await this[engine].parts.runs.search.unfinished(limit, quick, options)
-    return { counts, transactions: statusesOf(this.world, runs) }
+    return withRuns(this.world, runs, { counts })
   }
 
   /** Finds workflows and transactions, also ended ones, by name, state and age. One page reads at most 20,000 records. */
+  search(query?: WorkflowRunQuery): Listing<WorkflowStatus, WorkflowPage>
+  /** The same call. Programs for 0.5 and 0.6 pass this type. */
   search(query?: WorkflowQuery): Listing<WorkflowStatus, WorkflowPage>
   /** The same call. Programs for 0.4 derive their types from this signature. */
   search(query?: EarlierQuery): Listing<WorkflowStatus, WorkflowPage>
-  search(given: EarlierQuery = {}): Listing<WorkflowStatus, WorkflowPage> {
+  search(given: WorkflowRunQuery | EarlierQuery = {}): Listing<WorkflowStatus, WorkflowPage> {
     const query = given as WorkflowQuery
     const read = async (page: WorkflowQuery): Promise<WorkflowPage> => {
       this.assertOpen()
@@ -239,7 +247,7 @@ export abstract class WorkflowService extends Service {
     }
     return pagedListing(
       () => read(query),
-      (page) => page.transactions,
+      (page) => page.runs,
       ({ cursor }) => (cursor === undefined ? undefined : read({ ...query, cursor })),
     )
   }

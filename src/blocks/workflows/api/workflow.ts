@@ -48,6 +48,7 @@ import type { StartOptions, StartResult } from '../commits/start-options.ts'
 import { readPeriod, startAfter } from '../commits/periods.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { RerunPlan } from '../repair/rerun.ts'
+import { planSkip, type SkipPlan } from '../repair/skip-plan.ts'
 import { resume } from '../repair/resume.ts'
 import { awaitResult, type ResultOptions } from '../../../core/block/result-wait.ts'
 import { endOutput, reopenOutput } from '../engine/run-output.ts'
@@ -492,16 +493,33 @@ export class Workflow<Input = unknown, Result = unknown> {
     return await this.#rerunning(id, options, (path) => retry(this.#parts, path, options))
   }
 
+  /** Returns what a skip would do, and changes nothing. */
+  skip<Plan extends SkipPlan>(
+    id: string,
+    options: CallOptions & { readonly step?: string; readonly result?: unknown; readonly dryRun: true },
+  ): Promise<Plan> // Generic, as for `restart`.
   /**
    * Marks the parked step or compensation as done by hand. With `step`, it marks that unfinished step, which
    * then returns `result`. If the code no longer matches the history, the workflow continues without the missing
-   * steps. Returns false if there is nothing to skip.
+   * steps, and runs any new ones: try `dryRun` first. Returns false if there is nothing to skip.
    */
+  skip(
+    id: string,
+    options?: CallOptions & { readonly step?: string; readonly result?: unknown },
+  ): Promise<boolean>
   async skip(
     id: string,
-    options: CallOptions & { readonly step?: string; readonly result?: unknown } = {},
-  ): Promise<boolean> {
-    options = this.#checked(options, ['step', 'result'], 'warn')
+    options: CallOptions & {
+      readonly step?: string
+      readonly result?: unknown
+      readonly dryRun?: boolean
+    } = {},
+  ): Promise<boolean | SkipPlan> {
+    options = this.#checked(options, ['step', 'result', 'dryRun'], 'warn')
+    if (isDryRun(options))
+      return await this.#withRun(id, options, (path) =>
+        planSkip(this.#parts, path, options.step, callOf(options)),
+      )
     const what = { name: options.step, result: this.#resultText(options.result) }
     return await this.#withRun(id, options, (path) => skip(this.#parts, path, what, callOf(options)))
   }

@@ -17,6 +17,7 @@ import type { RunParts } from './run-parts.ts'
 import { isWorkflow, queuedJob, type RunRecord } from '../model/run-record.ts'
 import { settingOf, starterMark } from '../model/run-rules.ts'
 import { checkedTags } from '../model/run-tags.ts'
+import { storedInput } from '../model/stored-input.ts'
 import { payloadBytesMax } from '../model/values.ts'
 
 export interface WorkflowForm {
@@ -53,13 +54,16 @@ export function newRecord(
   const setting = chosenCompatibility(world.compatibility)
   const usual = isWorkflow(form) && !keeps(world, 'workflow-retention') ? '7d' : '1d'
   const { notBeforeMs = atMs } = startTimeOf(options, atMs, 'workflow')
+  const text = inputText(values, 'input', checkLoss(values, 'input', input), payloadBytesMax)
+  const stored = form.schema && storedInput(form.schema, text)
   const record: RunRecord = {
     kind: form.kind,
     nonce: randomId(world, 16),
     queue: form.queue,
     hasOutput: form.output && true,
     atMs,
-    input: inputText(values, 'input', checkLoss(values, 'input', input), payloadBytesMax),
+    input: text,
+    ...((stored?.refusal ?? stored?.isUnjudged) !== undefined && { isInputUnchecked: true }),
     deadlineMs: timeout === undefined ? undefined : atMs + durationArgument('timeout', timeout, 1),
     keepMs: durationArgument('keepFor', keepFor === undefined ? (parent?.keepMs ?? usual) : keepFor, 1_000),
     isKeepUnset: keepFor === undefined || undefined,
@@ -144,6 +148,7 @@ export function successorOf(world: World, record: RunRecord): RunRecord {
     ...kept,
     ...owned,
     ...{ turn, tags, lineage, timeoutMs, priority, isKeepUnset, isKeepDefault, inheritedKeepMs },
+    isInputUnchecked: record.isInputUnchecked,
     nonce: randomId(world, 16),
     state: 'running',
     checkedFrom: 0,

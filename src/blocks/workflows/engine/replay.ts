@@ -1,18 +1,28 @@
 import { captureContext } from '../../../core/base/async-context.ts'
 import { checkedName } from '../../../core/block/names.ts'
-import { refusal } from '../../../core/contracts/errors.ts'
+import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { Journal } from './journal.ts'
-import { expectedRange, type StepRecord } from '../model/run-record.ts'
+import { expectedRange, type RunRecord, type StepRecord } from '../model/run-record.ts'
+import { rulesOf } from '../model/run-rules.ts'
 import { runWord } from '../model/run-word.ts'
 
 export const stepsMax = 20_000
 export const pointOfNoReturn = 'pointOfNoReturn'
 const patchesMax = 100
 
-export type Patch = readonly [name: string, steps: number]
+export type Patch = NonNullable<RunRecord['patches']>[number]
+
+const gapMax = 10
 
 export function nestedCall(name: string, within: readonly string[]): string {
   return `step "${name}" was called inside step "${within.join('" or "')}", which a replay skips. Call it from the workflow's function instead`
+}
+
+/** The option `formerly` as a list. Throws `invalid-argument`. */
+export function formerNames(formerly: string | readonly string[] | undefined = []): string[] {
+  const names = typeof formerly === 'string' ? [formerly] : formerly
+  if (!Array.isArray(names)) throw invalidArgument('formerly', formerly, 'a name, or a list of names')
+  return [...new Set(names.map((name: string) => checkedName('formerly', name)))]
 }
 
 /** Matches the calls of a saga's function with its history. New work is held back until the function has reached every recorded step. */
@@ -29,6 +39,7 @@ export class Replay {
   readonly #newest: StepRecord | undefined
   /** The guards that were answered with false, each with the number of steps before it. */
   readonly unpatched = new Map<string, number>()
+  readonly #guardCalls = new Map<string, number>()
   /** The errors that the function got because of {@link wasPassedOver}. */
   readonly pastWaits = new Set<unknown>()
   readonly #held: { readonly name: string; begin(): void }[] = []
@@ -69,10 +80,29 @@ export class Replay {
     if (missing === undefined) return undefined
     if (missing.within !== undefined && this.#misfit === undefined)
       return `${nestedCall(missing.name, missing.within)}, and restart this run from the outer step`
-    const added = this.#held.find(({ name }) => this.#journal.history.get(name) === undefined)
-    const instead = added === undefined ? 'does not reach it' : `asks for "${added.name}" instead`
+    const [added] = this.#added
+    const instead = added === undefined ? 'does not reach it' : `asks for "${added}" instead`
     const what = this.#misfit ?? `the history has step "${missing.name}", but the code ${instead}`
     return `${what}. Restore the code, or guard the change with workflow.patched`
+  }
+
+  /** What a skip of the mismatch would pass over and begin. `undefined`: a call differs in another way. */
+  get gap(): NonNullable<RunRecord['bug']>['gap'] {
+    if (this.#misfit !== undefined) return undefined
+    const missing = [...this.#missing, ...this.#expected].slice(0, gapMax).map(({ name }) => name)
+    return { missing, added: this.#added.slice(0, gapMax) }
+  }
+
+  get #added(): string[] {
+    return this.#held.map(({ name }) => name).filter((name) => this.#journal.history.get(name) === undefined)
+  }
+
+  /** The name under which the history has this call next. The earliest step decides, since other calls may use a former name. */
+  recordedName(name: string, formerly: string | readonly string[] | undefined): string {
+    if (formerly === undefined) return name
+    const indexOf = (each: string): number =>
+      this.#journal.history.get(this.#nextName(each)[0])?.index ?? Infinity
+    return formerNames(formerly).reduce((best, each) => (indexOf(each) < indexOf(best) ? each : best), name)
   }
 
   /** An expected step that no step in progress can lead to. */
@@ -178,16 +208,22 @@ export class Replay {
     const { record, lifecycle } = this.#journal
     const { patches = [] } = record
     checkedName('patch', name)
-    if (patches.some(([each]) => each === name)) return true
-    if (!this.unpatched.has(name) && (this.#lacksNewest || record.state !== 'running'))
-      this.unpatched.set(name, this.#reached.size)
-    if (this.unpatched.has(name)) return false
+    const earlierCalls = this.#guardCalls.get(name) ?? 0
+    this.#guardCalls.set(name, earlierCalls + 1)
+    const known = patches.find(([each]) => each === name)
+    if (known !== undefined) return earlierCalls >= (known[2] ?? 0)
+    const isPassed = this.#lacksNewest || record.state !== 'running'
+    if (isPassed && !this.unpatched.has(name)) this.unpatched.set(name, this.#reached.size)
+    if (isPassed || (earlierCalls > 0 && !rulesOf(record).followsDeploys)) return false
     if (patches.length === patchesMax)
       throw refusal(
         'too-large',
         `a workflow may have at most ${patchesMax} patches (code changes marked with workflow.patched)`,
       )
-    lifecycle.note({ patches: [...patches, [name, record.steps.length]] })
+    const steps = record.steps.length
+    lifecycle.note({
+      patches: [...patches, earlierCalls === 0 ? [name, steps] : [name, steps, earlierCalls]],
+    })
     return true
   }
 }

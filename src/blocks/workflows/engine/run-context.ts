@@ -21,6 +21,7 @@ import type {
   ChildOptions,
   ChildWorkflow,
   RaceOptions,
+  Renamed,
   RunningStep,
   WorkflowContext,
   WorkflowStepOptions,
@@ -50,7 +51,7 @@ type AnyTransaction = TransactionOptions<never, never>
 const stepTimeoutMs = 300_000
 const stopTimeouts = { minMs: 10_000, maxMs: 60_000 }
 const locksMax = 64
-const retryOptions = ['compensate', 'attempts', 'backoff', 'timeout']
+const retryOptions = ['compensate', 'attempts', 'backoff', 'timeout', 'formerly']
 const stepOptions = [...retryOptions, 'heartbeatTimeout', 'stopTimeout', 'retryFor']
 
 /** What the function of a workflow calls. It checks the arguments, and hands the work to its parts. */
@@ -77,6 +78,7 @@ export class RunContext implements WorkflowContext {
     if (typeof run !== 'function') throw invalidArgument(`step ${name}`, run, 'a function')
     const { isBranch, stopTimeout, retryFor } = options
     assertKnownOptions({ ...options, isBranch: undefined }, stepOptions)
+    name = this.#execution.replay.recordedName(name, options.formerly)
     const limits = this.#limitsOf(options)
     const stopMs = durationArgument('stopTimeout', stopTimeout ?? this.#defaultStopMs(limits.timeoutMs))
     const timeoutMs = limits.timeoutMs === Infinity ? stepTimeoutMs : limits.timeoutMs
@@ -93,6 +95,7 @@ export class RunContext implements WorkflowContext {
     if (typeof run !== 'function') throw invalidArgument(`transaction ${name}`, run, 'a function')
     assertKnownOptions(options, [...retryOptions, 'isolation'])
     checkedIsolation(options.isolation)
+    name = this.#execution.replay.recordedName(name, options.formerly)
     const [work, undo] =
       typeof given[0] === 'function'
         ? this.#inStore(run, options)
@@ -109,7 +112,8 @@ export class RunContext implements WorkflowContext {
     const form = workflowForms.get(workflow)
     if (form === undefined)
       throw invalidArgument(`child ${name}`, typeof workflow, 'a handle from workflows.open')
-    assertKnownOptions(options, ['id', 'key', 'tags', 'timeout', 'compensate'])
+    assertKnownOptions(options, ['id', 'key', 'tags', 'timeout', 'compensate', 'formerly'])
+    name = this.#execution.replay.recordedName(name, options.formerly)
     const { calls, children, definition } = this.#execution
     const { id, key, tags, timeout = definition.defaults?.childTimeoutMs } = options
     return calls.make(name, {
@@ -119,7 +123,8 @@ export class RunContext implements WorkflowContext {
     })
   }
 
-  sleep(name: string, duration: Duration): Promise<void> {
+  sleep(name: string, duration: Duration, options?: Renamed): Promise<void> {
+    name = this.#execution.replay.recordedName(name, options?.formerly)
     const forMs = this.#waitMs(name, 'duration', duration)
     const { calls, lifecycle, scheduler } = this.#execution
     return calls.make(name, {

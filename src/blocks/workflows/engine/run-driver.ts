@@ -1,6 +1,8 @@
 // A job only says "look at this run", and the worker's answer to it is a workflow task.
 import { housekeepingTimers } from '../../../core/block/skipped-time.ts'
 import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
+import { dryStart } from '../../../core/block/dry-start.ts'
+import { dryReplayOf } from './dry-replay.ts'
 import { keySegment } from '../../../core/block/names.ts'
 import { drainWithin, type ShutdownBudget } from '../../../core/block/shutdown-budget.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
@@ -21,7 +23,14 @@ import { RefusalLog } from '../../../core/retries/refusal-wait.ts'
 import { traceSuspension, traceWorkflow } from '../commits/workflow-trace.ts'
 import { workflowDefaults, type WorkflowOptions } from './workflow-options.ts'
 import { firstIdOf, KeyShares, shareKeyOf } from './key-shares.ts'
-import { type Handler, jobOfSignal, type RunJob, signalOfJob, turnQueueOf } from '../storage/run-jobs.ts'
+import {
+  type Handler,
+  jobOfSignal,
+  Misfit,
+  type RunJob,
+  signalOfJob,
+  turnQueueOf,
+} from '../storage/run-jobs.ts'
 import { Journal } from './journal.ts'
 import { LeftRuns } from './left-runs.ts'
 import {
@@ -43,6 +52,8 @@ export interface RunPlace {
   readonly name: string
   /** In a choreography. */
   readonly step?: string
+  /** The workflow's current and former names. A child that was linked before a rename has the new queue. */
+  readonly family?: readonly string[]
 }
 
 /** A workflow that this process has just started, and will probably drive. That needs no read, and its result no watch. */
@@ -78,13 +89,13 @@ export class RunDriver {
 
   /** Returns a function that stops the worker, unless its definition has been replaced. */
   drive(
-    { name, step }: RunPlace,
+    { name, step, family = [name] }: RunPlace,
     { body, isChecked }: Omit<WorkflowDefinition, 'parkAfter'>,
-    options: WorkflowOptions,
+    options: WorkflowOptions & Pick<WorkflowDefinition, 'schema'>,
   ): () => Promise<void> {
     const { concurrency = 100, parkAfter = 25, abortOnCancel, perKey, reportParked = false } = options
     const queue = queueOf(name, step)
-    const ownPaths = `${keySegment('name', name)}/`
+    const ownPaths = family.map((each) => `${keySegment('name', each)}/`)
     if (typeof body !== 'function') throw invalidArgument('body', body, 'an async function')
     if (!replaces(options) && this.#definitions.has(queue))
       throw refusal(
@@ -98,6 +109,7 @@ export class RunDriver {
     const definition = {
       body,
       isChecked,
+      schema: options.schema,
       takesTurns: perKey !== undefined,
       uncounted,
       hasOutput: options.output !== undefined,
@@ -112,7 +124,7 @@ export class RunDriver {
     this.#shares.set(definition, shares)
     const handle = async (job: RunJob): Promise<void> => {
       // The workflow `a/b` shares its queue with the step `b` of the choreography `a`.
-      if (!job.data.startsWith(ownPaths))
+      if (!ownPaths.some((own) => job.data.startsWith(own)))
         throw new Error(
           `the job belongs to another ${runWord(this.parts.world)} whose name maps to the same queue, so this worker cannot run it`,
         )
@@ -130,6 +142,7 @@ export class RunDriver {
     this.#work(queue, concurrency, withOutput(parts, options.output, handle))
     parts.jobs.takeTurns?.(parts, queue, perKey && { concurrency, perKey: limits })
     this.#definitions.set(queue, definition)
+    if (isChecked) dryStart()?.defined(name, dryReplayOf(parts.world, definition))
     return async () => {
       if (this.#definitions.get(queue) !== definition) return
       this.#definitions.delete(queue)
@@ -273,7 +286,9 @@ export class RunDriver {
     // A parked workflow still times out. If the job is early, the task sets the timer again.
     const mayTimeOut = record.deadlineMs !== undefined && mayBeCancelled(record)
     if (record.queue === queue && (record.parked === undefined || mayTimeOut))
-      await this.#task(isWarm ? run : new WorkflowRun(journal, definition))
+      await this.#task(isWarm ? run : new WorkflowRun(journal, definition), async () => {
+        if (await jobs.mayPassOn?.(queue, job)) throw new Misfit()
+      })
   }
 
   /** A run that is cancelled or has timed out needs no turn to end. */
@@ -302,11 +317,11 @@ export class RunDriver {
     return true
   }
 
-  async #task(run: WorkflowRun): Promise<void> {
+  async #task(run: WorkflowRun, onMisfit?: () => Promise<void>): Promise<void> {
     const { journal } = run
     const { record, inbox, job } = journal
     traceWorkflow(job.data)
-    await run.drive()
+    await run.drive(onMisfit)
     traceSuspension(record)
     // So many signals wake the workflow once. A job that survives only looks at the record.
     for (const id of inbox.arrived.splice(0).map(jobOfSignal))

@@ -56,8 +56,14 @@ export interface StepOptions<Result = unknown> {
   readonly timeout?: Duration
 }
 
+/** The option of a step, child or sleep that has been renamed. */
+export interface Renamed {
+  /** Its name in earlier code, or several. A run that has reached it under such a name keeps that name. Default: none. */
+  readonly formerly?: string | readonly string[]
+}
+
 /** Options for `workflow.step`. */
-export interface WorkflowStepOptions<Result = unknown> extends StepOptions<Result> {
+export interface WorkflowStepOptions<Result = unknown> extends StepOptions<Result>, Renamed {
   /**
    * Undoes the step when the workflow rolls back. `result` is `undefined` if the step failed or was interrupted,
    * so its effect may or may not have happened.
@@ -111,7 +117,7 @@ export interface WorkflowToken<Value = unknown> {
 }
 
 /** Options for `workflow.transaction`. */
-export interface TransactionOptions<Data, Result> extends Omit<StepOptions, 'compensate'> {
+export interface TransactionOptions<Data, Result> extends Omit<StepOptions, 'compensate'>, Renamed {
   /** Undoes the step, once, in a transaction of its own. It runs only if the step has committed. */
   compensate?(data: Data, result: Result): unknown
   /**
@@ -122,7 +128,7 @@ export interface TransactionOptions<Data, Result> extends Omit<StepOptions, 'com
 }
 
 /** Options for `workflow.child`. */
-export interface ChildOptions<Result> {
+export interface ChildOptions<Result> extends Renamed {
   /**
    * The child's id. If a run has it already, the step gets that run's outcome, and never cancels or compensates it.
    * Before `compatibility: '0.6'`, the step fails instead. Default: a generated id.
@@ -244,7 +250,7 @@ export interface WorkflowContext<NextInput = unknown> {
    * })
    * ```
    */
-  sleep(name: string, duration: Duration): Promise<void>
+  sleep(name: string, duration: Duration, options?: Renamed): Promise<void>
   /**
    * Waits for a signal with this name, and returns its payload. Signals sent earlier are buffered, and
    * received oldest first.
@@ -331,7 +337,8 @@ export interface WorkflowContext<NextInput = unknown> {
   continueAsNew(input?: NextInput): Promise<never>
   /**
    * Versions a change to the workflow's code. Returns false in workflows that passed this point before the
-   * change, and true in all others.
+   * change, and true in all others. With `compatibility: '0.7'`, a later call returns true once the run is past its
+   * history, as in a loop's next round. So keep the result if two places depend on it.
    */
   patched(name: string): boolean
   /** Publishes JSON of up to 64 KiB, which others read with `state(id)`. */

@@ -68,6 +68,11 @@ export interface WorkflowOptions {
    * code until it next waits. Default false: a second definition fails with `conflict`.
    */
   readonly replace?: boolean
+  /**
+   * The workflow's name in earlier code, or several. This definition also runs the workflows of those names, and its
+   * handle finds them by their ids. Only for `workflows.open`. Default: none.
+   */
+  readonly formerly?: string | readonly string[]
 }
 
 export const workflowOptionNames = [

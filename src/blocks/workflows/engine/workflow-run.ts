@@ -1,4 +1,4 @@
-import { chosenCompatibility, warnOfEarlierRelease } from '../../../core/contracts/compatibility.ts'
+import { chosenCompatibility, keeps, warnOfEarlierRelease } from '../../../core/contracts/compatibility.ts'
 import { backoffMs } from '../../../core/base/backoff.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { untilAborted } from '../../../core/contracts/waiting.ts'
@@ -14,6 +14,9 @@ import { storedError } from '../../../core/retries/stored-error.ts'
 import type { RefusalLog } from '../../../core/retries/refusal-wait.ts'
 import type { WorkflowDefaults } from './workflow-options.ts'
 import { type RunHead, unstoredRun } from '../storage/run-store.ts'
+import type { StandardSchema } from '../../../core/schemas/standard-schema.ts'
+import type { RunRecord } from '../model/run-record.ts'
+import { storedInput } from '../model/stored-input.ts'
 import type { Patch } from './replay.ts'
 import { restingTurn, type UncountedState } from './turns.ts'
 
@@ -31,9 +34,12 @@ export interface WorkflowDefinition {
   readonly abortOnCancel?: boolean | undefined
   readonly defaults?: WorkflowDefaults
   readonly refusals?: RefusalLog
+  readonly schema?: StandardSchema | undefined
   /** The function is the user's, and must reach every step of its history. */
   readonly isChecked: boolean
 }
+
+class RefusedInput extends Error {}
 
 /** A shorter run is cheaper to replay than to pass on. */
 const stickyFrom = 200
@@ -45,6 +51,10 @@ export class WorkflowRun {
   readonly journal: Journal
   readonly #execution: Execution
   readonly #context: RunContext
+  /** The error with which the function has decided to fail, unless that came from a step or from `reject`. */
+  ownError: string | undefined
+  /** Logs why the function has stopped within its history. That waits until no other worker has taken the run. */
+  #logMisfit: (() => void) | undefined
   #tasks = 0
   #hasReturned = false
   /** As JSON. */
@@ -77,14 +87,20 @@ export class WorkflowRun {
     return isSaved && this.#onlyWaits && parts.runs.reuse(run, head)
   }
 
-  /** One task. Rejects when the journal cannot be written: the job is then delivered again. */
-  async drive(): Promise<void> {
+  /**
+   * One task. Rejects when the journal cannot be written: the job is then delivered again.
+   * `onMisfit` is called if this code cannot replay the run, before that is stored or logged. It may end the task by throwing.
+   */
+  async drive(onMisfit?: () => Promise<void>): Promise<void> {
     const [execution, context] = [this.#execution, this.#context]
     const { journal, record, scheduler } = execution
     const endTask = scheduler.begin(journal.job.signal)
     try {
       await this.#follow()
       await this.#checkFit(journal.job.signal)
+      if (this.#logMisfit !== undefined || this.#lostCompensation !== undefined) await onMisfit?.()
+      this.#logMisfit?.()
+      this.#logMisfit = undefined
       if (execution.hasYielded && record.parked === undefined) return await journal.rest(0)
       if (this.#result !== undefined && execution.goesOn())
         return await journal.end('completed', this.#result)
@@ -145,7 +161,22 @@ export class WorkflowRun {
     this.#execution.isDry = true
     const endTask = this.#execution.scheduler.begin(signal)
     await this.#follow().finally(endTask)
-    return this.journal.record.bug?.text ?? this.#execution.replay.mismatch
+    const { record, replay } = this.#execution
+    const lost = this.#lostCompensation
+    const problem = record.bug?.text ?? replay.mismatch
+    return problem ?? (lost && `the rollback needs the compensate function of step "${lost}"`)
+  }
+
+  /** The name of a step that a rollback has yet to undo, and for which the code has no compensation. */
+  get #lostCompensation(): string | undefined {
+    const { record, compensations, definition } = this.#execution
+    if (record.state !== 'compensating' || !definition.isChecked) return undefined
+    return record.steps.find(
+      (step) =>
+        step.undo?.state === 'open' &&
+        (step.kind === 'child' ? step.result !== undefined : step.attempts > 0) &&
+        !compensations.declared.has(step),
+    )?.name
   }
 
   async #checkFit(signal: AbortSignal): Promise<void> {
@@ -165,7 +196,7 @@ export class WorkflowRun {
     const trials = new Map<string, readonly Patch[]>()
     const widen = ({ replay, record: { patches = [] } }: Execution): void => {
       for (const guard of replay.unpatched) {
-        const more = [...patches, guard]
+        const more = [...patches.filter(([name]) => name !== guard[0]), guard]
         if (trials.size < maxTrialReplays) trials.set(JSON.stringify(more.map(([name]) => name).sort()), more)
       }
     }
@@ -210,9 +241,9 @@ export class WorkflowRun {
   }
 
   async #callBody(): Promise<void> {
-    const { definition, record, scheduler, rules } = this.#execution
+    const { definition, scheduler, rules } = this.#execution
     try {
-      const called = definition.body(this.#context, valueIn(record.input))
+      const called = definition.body(this.#context, this.#input())
       const result = await (rules.probesWaits ? awaitWorkflowFunction(called) : called)
       this.#result = jsonText(this.#execution.setting, 'result', result, payloadBytesMax)
       this.#throwUnawaited()
@@ -224,9 +255,24 @@ export class WorkflowRun {
     await this.#leaveLosers()
   }
 
+  #input(): unknown {
+    const { definition, record, lifecycle, rules, world } = this.#execution
+    const isChecked =
+      record.isInputUnchecked !== true && (rules.followsDeploys || !keeps(world, 'workflow-deploys'))
+    if (definition.schema === undefined || !isChecked) return valueIn(record.input)
+    const { value, refusal } = storedInput(definition.schema, record.input)
+    if (rules.followsDeploys && refusal !== undefined)
+      throw new RefusedInput(
+        `the schema refuses the stored input: ${refusal}. Let the schema accept it again`,
+      )
+    // An earlier release has not noted whether the schema converts values, and the run may continue as new.
+    if (refusal !== undefined) lifecycle.note({ isInputUnchecked: true })
+    return rules.followsDeploys ? value : valueIn(record.input)
+  }
+
   #throw(error: unknown): void {
     const { rules, record } = this.#execution
-    if (isBug(error, this.#throwSite, rules)) this.#suspend(error)
+    if (error instanceof RefusedInput || isBug(error, this.#throwSite, rules)) this.#suspend(error)
     else if (record.state === 'running') this.#fail(error)
   }
 
@@ -240,8 +286,8 @@ export class WorkflowRun {
   #fail(error: unknown): void {
     const { error: text, stack } = this.#execution.failureOf(error)
     const isOfStep = isAlthingError(error) && error.details?.['step'] !== undefined
-    if (!isOfStep && wishOf(error).reason !== 'rejected')
-      this.#execution.log('error', 'a workflow function threw an error', error)
+    if (!isOfStep && wishOf(error).reason !== 'rejected') this.ownError = text
+    if (this.ownError !== undefined) this.#execution.log('error', 'a workflow function threw an error', error)
     if (isOfStep) this.#logUncaught(String(error.details?.['step']))
     const cause = storedError(this.#execution.setting, isOfStep ? (error.cause ?? error) : error)
     this.journal.lifecycle.failFunction(
@@ -258,14 +304,33 @@ export class WorkflowRun {
     this.#execution.log('error', 'a workflow did not catch the failure of a step', error, { step: name })
   }
 
+  /** A step that the code asks for in place of a recorded one may be that step, under a new name. */
+  get #mismatchDetail(): Pick<NonNullable<RunRecord['bug']>, 'isMismatch' | 'gap' | 'isSkipUnsafe'> {
+    const { replay, world } = this.#execution
+    const { gap } = replay
+    const isSkipUnsafe = (gap?.added.length !== 0 && !keeps(world, 'workflow-deploys')) || undefined
+    return { isMismatch: true, gap, isSkipUnsafe }
+  }
+
   #suspend(error: unknown, isMismatch?: true): void {
     const { error: text, stack } = this.#execution.failureOf(error)
-    const isPastWait = this.#execution.replay.pastWaits.has(error) || undefined
-    this.journal.lifecycle.suspend(text, isMismatch ? { isMismatch } : { stack, isPastWait })
+    const { replay, lifecycle } = this.#execution
+    const isOfInput = error instanceof RefusedInput || undefined
+    const isPastWait = replay.pastWaits.has(error) || undefined
+    lifecycle.suspend(
+      text,
+      isMismatch ? this.#mismatchDetail : isOfInput ? { isOfInput } : { stack, isPastWait },
+    )
     const message = isMismatch
       ? 'a workflow is parked because its code does not match its history'
-      : 'a workflow is parked by an error in its code; deploy a fix to resume it'
-    if (text !== this.journal.lifecycle.earlierBug?.text) this.#execution.log('error', message, error)
+      : isOfInput
+        ? 'a workflow is parked because its schema refuses its stored input'
+        : 'a workflow is parked by an error in its code; deploy a fix to resume it'
+    const log = (): void => {
+      if (text !== lifecycle.earlierBug?.text) this.#execution.log('error', message, error)
+    }
+    if (isOfInput || !replay.isOver) this.#logMisfit = log
+    else log()
   }
 
   /** True: all is undone. */

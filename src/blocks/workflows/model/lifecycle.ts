@@ -42,7 +42,14 @@ export interface AttemptFailure extends Failure {
 export type Verdict = 'retrying' | 'in-doubt' | 'declined' | 'failed' | 'exhausted'
 
 /** Fields on which no transition depends. */
-type Notes = 'hasOutput' | 'isSharedByStep' | 'patches' | 'locks' | 'takenSignals' | 'unresolved'
+type Notes =
+  | 'isInputUnchecked'
+  | 'hasOutput'
+  | 'isSharedByStep'
+  | 'patches'
+  | 'locks'
+  | 'takenSignals'
+  | 'unresolved'
 type Routing = 'queue' | 'job' | 'worker' | 'timer' | 'timerMs' | 'turn'
 type StepNotes =
   | 'error'
@@ -209,10 +216,7 @@ export class Lifecycle {
     this.#record.parkedAt = step?.name
   }
 
-  suspend(
-    text: string,
-    detail: Pick<NonNullable<RunRecord['bug']>, 'stack' | 'isMismatch' | 'isPastWait'>,
-  ): void {
+  suspend(text: string, detail: Omit<NonNullable<RunRecord['bug']>, 'text' | 'passes'>): void {
     this.#record.bug = { text, passes: (this.earlierBug?.passes ?? 0) + 1, ...detail }
   }
 
@@ -448,11 +452,13 @@ export class Lifecycle {
     this.#resume()
   }
 
-  /** An operator marks a step as done, or accepts a mismatch. `interrupt`: an attempt of it may be running. */
+  /** An operator marks a step as done, or accepts a mismatch or a refused input. `interrupt`: an attempt of it may be running. */
   skip(result: string, step = parkedStep(this.#record)): boolean | 'interrupt' {
     const record = this.#record
     const work = step && dueWork(record, step)
-    if (step === undefined) {
+    if (step === undefined && record.bug?.isOfInput === true)
+      Object.assign(record, { isInputUnchecked: true, bug: undefined })
+    else if (step === undefined) {
       if (record.bug?.isMismatch !== true || record.state !== 'running') return false
       Object.assign(record, { checkedFrom: record.steps.length, bug: undefined })
       record.expected = record.cleanups = undefined

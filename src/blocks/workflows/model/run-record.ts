@@ -254,8 +254,11 @@ export interface RunRecord extends Ownership {
   checkedFrom?: number
   /**
    * The code changes that the workflow has passed with `workflow.patched()`, each with the number of steps before it.
+   * A guard in a loop also has the number of its calls that returned false.
    */
-  patches?: readonly (readonly [name: string, steps: number])[]
+  patches?: readonly (readonly [name: string, steps: number, falseCalls?: number])[]
+  /** The schema cannot judge the stored input, which it has converted. Or an operator has accepted that input. */
+  isInputUnchecked?: true | undefined
   /** The value last passed to `setState`, as JSON text. */
   shared?: string
   /** True if a step may have set that value, so a replay must not replace it with an older one. */
@@ -309,6 +312,12 @@ export interface RunRecord extends Ownership {
     readonly passes: number
     readonly stack?: string
     readonly isMismatch?: boolean
+    /** With `isMismatch`, if the code fits in other respects: the steps that it misses, and those that it would begin. */
+    readonly gap?: { readonly missing: readonly string[]; readonly added: readonly string[] } | undefined
+    /** With `isMismatch`: a skip may repeat an effect. Only workers with `compatibility: '0.7'` note this. */
+    readonly isSkipUnsafe?: true | undefined
+    /** The schema refuses the stored input. */
+    readonly isOfInput?: true | undefined
     /** Version 0.2 refused a wait whose time had passed. */
     readonly isPastWait?: true | undefined
   }

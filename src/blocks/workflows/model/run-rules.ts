@@ -30,6 +30,7 @@ function resolve(setting: { readonly compatibility: Compatibility }) {
     probesWaits: !keeps(setting, 'abandoned-waits'),
     reportsStoppedSteps: !keeps(setting, 'stopped-steps'),
     joinsChildren: !keeps(setting, 'child-joins'),
+    followsDeploys: !keeps(setting, 'workflow-deploys'),
     usualKeepMs: (keeps(setting, 'workflow-retention') ? 1 : 7) * 86_400_000,
     outlastsTrouble: !keeps(setting, 'workflow-trouble'),
     keepsFailures: !keeps(setting, 'kept-failures'),

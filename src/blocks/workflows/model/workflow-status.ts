@@ -27,6 +27,22 @@ export const stepStates = [
 const openStates: readonly string[] = ['running', 'retrying', 'waiting', 'undoing']
 export const runActions = ['cancel', 'retry', 'skip'] as const
 
+/** A run is in exactly one of these. The SQL view `workflow_runs` has the same. */
+export const workflowStates = [
+  'queued',
+  'running',
+  'parked',
+  'compensating',
+  'completed',
+  'failed',
+  'cancelled',
+  'timed-out',
+  'terminated',
+] as const
+
+/** The state of a run in its status, in a search, in the command, in the console and in SQL. */
+export type WorkflowState = (typeof workflowStates)[number]
+
 /** The current state of one step, wait or child. */
 export interface StepStatus {
   /** The step's name. Repeated names get the suffixes `#2`, `#3` and so on. */
@@ -56,6 +72,11 @@ export interface WorkflowStatus extends Pick<RunRecord, 'state' | 'atMs' | 'endM
    * that earlier programs compile: compare `kind as WorkflowKind`.
    */
   readonly kind: RunRecord['kind']
+  /**
+   * Where the run stands. `queued` waits for its key's turn, and `parked` for a fix or an operator. `failed`,
+   * `cancelled` and `timed-out` have rolled back. The older `state` has fewer values, and calls those three `aborted`.
+   */
+  readonly runState: WorkflowState
   /** The name that the workflow or coordinator was defined with. */
   readonly name: string
   readonly id: string
@@ -97,7 +118,9 @@ export function statusOf(path: string, record: RunRecord): WorkflowStatus {
   const isSafe = {
     cancel: mayBeCancelled(record),
     retry: !hasEnded(record) && (parked !== undefined || isDue),
-    skip: parkedStep(record) !== undefined || (state === 'running' && record.bug?.isMismatch === true),
+    skip:
+      parkedStep(record) !== undefined ||
+      (state === 'running' && record.bug?.isMismatch === true && !record.bug.isSkipUnsafe),
   }
   const decision =
     mayBeCancelled(record) || state === 'terminated' ? undefined : isForward ? 'commit' : 'abort'
@@ -107,6 +130,7 @@ export function statusOf(path: string, record: RunRecord): WorkflowStatus {
     id,
     kind,
     state,
+    runState: runStateOf(record),
     atMs,
     endMs,
     error,
@@ -122,6 +146,14 @@ export function statusOf(path: string, record: RunRecord): WorkflowStatus {
     openSteps: steps.filter((step) => openStates.includes(step.state)).map((step) => step.name),
     actions: runActions.filter((action) => isSafe[action]),
   }
+}
+
+export function runStateOf(record: RunRecord): WorkflowState {
+  const { state, reason, job } = record
+  if (state === 'aborted') return reason === 'failed' || reason === 'timed-out' ? reason : 'cancelled'
+  if (hasEnded(record)) return state
+  if (parkedReason(record) !== undefined) return 'parked'
+  return state === 'running' && job === queuedJob ? 'queued' : state
 }
 
 /** The status as a caller with this setting gets it. Stored records keep the kind `saga`. */

@@ -6,6 +6,8 @@ import { textLines } from '../../../core/base/text-lines.ts'
 import type { WorkflowStatus } from '../model/workflow-status.ts'
 import type { Unfinished, WorkflowPage } from '../api/workflow-search.ts'
 import type { WorkflowHistory } from '../api/workflow-history.ts'
+import { keeps } from '../../../core/contracts/compatibility.ts'
+import type { SkipPlan } from '../repair/skip-plan.ts'
 import type { RerunPlan } from '../repair/rerun.ts'
 
 const valueCharsMax = 60
@@ -15,7 +17,12 @@ export function shownBy<T>(format: (answer: T, isOlder: boolean) => string) {
   return { show: (answer: T) => format(answer, false), olderShow: (answer: T) => format(answer, true) }
 }
 
-export function stateText({ state, parked, decision, isQueued, dueMs }: WorkflowStatus): string {
+/** The command takes its setting from the environment. */
+const keepsStates = (isOlder: boolean): boolean => isOlder || keeps({}, 'run-states')
+
+export function stateText(shown: WorkflowStatus, isOlder = false): string {
+  const { state, runState, parked, decision, isQueued, dueMs } = shown
+  if (!keepsStates(isOlder)) return runState
   if (dueMs !== undefined) return 'delayed'
   if (isQueued === true) return 'queued'
   if (parked !== undefined) return 'parked'
@@ -29,14 +36,14 @@ export function actionsText(shown: WorkflowStatus, isOlder = false): string {
   return actions.join(', ') || 'none'
 }
 
-export function formatList({ counts, transactions }: Unfinished, isOlder: boolean): string {
+export function formatList({ counts, transactions }: Omit<Unfinished, 'runs'>, isOlder: boolean): string {
   if (counts.length === 0)
     return `all transactions have ended${isOlder ? '' : '; to find failed workflows, use search --state aborted'}\n`
   const more = counts.reduce((sum, { open }) => sum + open, 0) - transactions.length
   return tableOf(transactions, isOlder) + (more > 0 ? `and ${more} more\n` : '')
 }
 
-export function formatPage({ transactions, cursor }: WorkflowPage, isOlder = false): string {
+export function formatPage({ transactions, cursor }: Omit<WorkflowPage, 'runs'>, isOlder = false): string {
   return (transactions.length === 0 ? 'none found\n' : tableOf(transactions, isOlder)) + moreText(cursor)
 }
 
@@ -44,11 +51,24 @@ export function moreText(cursor: string | undefined): string {
   return cursor === undefined ? '' : `there may be more: add --cursor "${cursor}"\n`
 }
 
-export function formatPlan({ repeats = [], keeps = [], undecided }: Partial<RerunPlan>): string {
+export function formatPlan({ repeats = [], keeps: kept = [], undecided }: Partial<RerunPlan>): string {
   return textLines([
     `runs again: ${repeats.join(', ') || 'no step; if a result has caused the failure, resume with --repeat STEP'}`,
-    `keeps: ${keeps.join(', ') || 'no step'}`,
+    `keeps: ${kept.join(', ') || 'no step'}`,
     ...(undecided ? [`needs --repeat or --keep: ${undecided.join(', ')}`] : []),
+  ])
+}
+
+export function formatSkipPlan({ applies, skips, repeats, isSafe }: SkipPlan): string {
+  if (!applies) return 'nothing to skip\n'
+  const risk =
+    repeats.length > 0
+      ? 'a renamed step would repeat its effect; give it the option formerly instead'
+      : 'check the effects yourself'
+  return textLines([
+    `skips: ${skips.join(', ') || 'no step; the run goes on with the code as it is'}`,
+    `runs in their place: ${repeats.join(', ') || 'no step'}`,
+    isSafe ? 'this is a safe action' : `this is not a safe action: ${risk}`,
   ])
 }
 
@@ -105,9 +125,11 @@ function tableOf(transactions: readonly WorkflowStatus[], isOlder: boolean): str
     each.name,
     each.id,
     kindText(each, isOlder),
-    stateText(each),
+    stateText(each, isOlder),
     formatTime(each.atMs),
-    each.openSteps.join(', '),
+    each.dueMs === undefined || keepsStates(isOlder)
+      ? each.openSteps.join(', ')
+      : `delayed until ${formatTime(each.dueMs)}`,
     actionsText(each, isOlder),
   ])
   return formatTable([['NAME', 'ID', 'KIND', 'STATE', 'STARTED', 'AT', 'SAFE ACTIONS'], ...rows])
@@ -121,6 +143,7 @@ function headOf(
   const { name, id, decision = 'none yet', error, parked } = shown
   const unresolved = shown.unresolved?.map((effect) => `${effect.name} (${effect.reason})`).join(', ')
   const facts = {
+    'run state': stateText(shown, isOlder) === shown.runState ? undefined : shown.runState,
     decision,
     due: shown.dueMs === undefined ? undefined : formatTime(shown.dueMs),
     priority: shown.priority?.toString(),
@@ -133,7 +156,7 @@ function headOf(
     ...more,
   }
   return textLines([
-    `${name} ${id} (${kindText(shown, isOlder)}) is ${stateText(shown)}`,
+    `${name} ${id} (${kindText(shown, isOlder)}) is ${stateText(shown, isOlder)}`,
     ...Object.entries(facts).flatMap(([label, value]) => (value === undefined ? [] : [`${label}: ${value}`])),
   ])
 }

@@ -21,6 +21,7 @@ import {
   formatList,
   formatPage,
   formatPlan,
+  formatSkipPlan,
   formatStatus,
   moreText,
   shownBy,
@@ -28,7 +29,7 @@ import {
 } from './format-runs.ts'
 import type { Workflow } from '../api/workflow.ts'
 import { pathOf, type ResumeChoices, runStates, stepKinds, unresolvedReasons } from '../model/run-record.ts'
-import { runActions, type WorkflowStatus, stepStates } from '../model/workflow-status.ts'
+import { runActions, type WorkflowStatus, stepStates, workflowStates } from '../model/workflow-status.ts'
 import type { WorkflowHistory } from '../api/workflow-history.ts'
 import { listDefinitions } from '../api/workflow-definitions.ts'
 import { definitionsOperation, kindField } from './definitions-operation.ts'
@@ -37,10 +38,10 @@ import { keeps } from '../../../core/contracts/compatibility.ts'
 import { didYouMean, noSuchName } from '../../../core/contracts/no-such-name.ts'
 import { wasCancelled, wasRefused } from '../repair/late-requests.ts'
 import { hasFailedParent } from '../repair/resume.ts'
-import { statusesOf } from '../api/workflow-search.ts'
+import { queryStates, statusesOf } from '../api/workflow-search.ts'
 import { engine, WorkflowService } from '../api/workflow-service.ts'
-import { searchStates } from '../model/run-states.ts'
 import { maxTags } from '../model/run-tags.ts'
+import type { QueueServiceOptions } from '../../queues/queue-service.ts'
 import type { RunStore } from '../storage/run-store.ts'
 
 export const about = 'find, inspect and repair workflows and transactions'
@@ -59,6 +60,7 @@ const statusFields = z.object({
   dueMs: z.number().optional().describe('it is delayed until this time'),
   priority: whole.optional(),
   state: z.enum(runStates),
+  runState: z.enum(workflowStates).describe('the state as searches, the console and the SQL view name it'),
   atMs: z.number(),
   endMs: z.number().optional(),
   decision: z.enum(['commit', 'abort']).optional(),
@@ -93,6 +95,11 @@ const plan = z.object({
 
 /** Generated clients expect this one type from `restart` too. */
 const status = statusFields.extend(plan.partial().shape).meta({ id: 'SagaStatus' })
+
+const runLists = {
+  runs: z.array(status).optional().describe("the same list as transactions; needs compatibility '0.7'"),
+  transactions: z.array(status),
+}
 
 const which = {
   name: text(256).describe('the name of the workflow or coordinator'),
@@ -133,6 +140,8 @@ const history = z
       startMs: z.number(),
       checkedFrom: whole,
       isFinal: z.boolean(),
+      guards: z.record(z.string(), whole).optional(),
+      isInputUnchecked: z.boolean().optional(),
       dated: z.record(z.string(), z.string()).optional(),
       draws: z.record(z.string(), z.any()).optional(),
     }),
@@ -154,7 +163,7 @@ const filter = {
     .describe('only those whose error contains this text, such as the name of the failed step'),
   cursor: text(8_192).optional().describe('the cursor of the previous page'),
 }
-const state = z.enum(searchStates)
+const state = z.enum(queryStates)
 const step = text(300).optional()
 const choices = {
   repeat: z.array(words).optional().describe("undecided steps that a resume runs again; '*' for the rest"),
@@ -194,7 +203,10 @@ type Act = (workflow: Workflow, id: string, given: Details, call: CallOptions) =
 const acts = {
   cancel: (workflow, id, { force }, call) => workflow.cancel(id, { ...call, force }),
   retry: (workflow, id, _, call) => workflow.retry(id, call),
-  skip: (workflow, id, { step, result }, call) => workflow.skip(id, { ...call, step, result }),
+  skip: (workflow, id, { step, result, dryRun }, call) =>
+    dryRun
+      ? workflow.skip(id, { ...call, step, dryRun }).then((plan) => plan.applies && plan)
+      : workflow.skip(id, { ...call, step, result }),
   resume: (workflow, id, { dryRun, repeat, keep }, call) =>
     workflow.resume(id, { ...call, dryRun, repeat, keep }),
   restart: (workflow, id, { step, dryRun }, call) =>
@@ -212,7 +224,7 @@ const usedBy = {
   reason: ['terminate'],
   repeat: ['resume'],
   keep: ['resume'],
-  dryRun: ['resume', 'restart'],
+  dryRun: ['resume', 'restart', 'skip'],
 }
 const startBytesMax = 2 * 1024 * 1024
 const actsAtOnce = 16
@@ -220,13 +232,14 @@ const refusedNote =
   "Runs that the workflow's code rejected are left out. To resume them, filter by their error."
 
 /** Those who drive the workflows decide whether the engine is good enough. */
-class OperatorService extends WorkflowService {}
+export class OperatorService extends WorkflowService {
+  constructor(options: QueueServiceOptions) {
+    super({ recipe: 'transactions', needs: [] }, options)
+  }
+}
 
 const { read, change } = operationsOn(({ store, world }) => {
-  const workflows = new OperatorService(
-    { recipe: 'transactions', needs: [] },
-    { store, world, accept: guarantees },
-  )
+  const workflows = new OperatorService({ store, world, accept: guarantees })
   return { world, workflows, runs: workflows[engine].parts.runs }
 })
 
@@ -267,7 +280,7 @@ export const operations = {
     },
     answer: z.object({
       counts: z.array(z.object({ name: words, open: whole, failing: whole, parked: whole })),
-      transactions: z.array(status),
+      ...runLists,
     }),
     run: ({ workflows }, given, call) => workflows.unfinished({ ...limitsOf(call), ...given }),
     ...shownBy(formatList),
@@ -276,7 +289,7 @@ export const operations = {
     http: 'GET /transactions/search',
     summary: 'find workflows and transactions by name, state, key, tags, parent and age, also ended ones',
     input: { ...filter, state: state.optional(), limit: wholeFrom(1, 1_000).default(100) },
-    answer: z.object({ transactions: z.array(status), cursor: words.optional() }),
+    answer: z.object({ ...runLists, cursor: words.optional() }),
     run: ({ workflows }, query, call) => workflows.search({ ...withParent(query), ...limitsOf(call) }),
     ...shownBy(formatPage),
   }),
@@ -404,6 +417,26 @@ export const operations = {
     { step: text(300), result: details.result },
     { path: 'skip-step' },
   ),
+  skipPlan: read({
+    http: 'GET /transactions/{name}/{id}/skip-plan',
+    summary: 'show what a skip would pass over, and which steps would run in their place',
+    input: {
+      ...which,
+      step: step.describe('the step to skip (default: the one that the workflow has stopped at)'),
+    },
+    answer: z.object({
+      applies: z.boolean().describe('false if there is nothing to skip'),
+      skips: z.array(words),
+      repeats: z
+        .array(words)
+        .describe('the steps that run in their place; a renamed step repeats its effect'),
+      keeps: z.array(words),
+      isSafe: z.boolean(),
+    }),
+    run: ({ workflows }, { name, id, step }, call) =>
+      workflows.open(name).skip(id, { ...limitsOf(call), step, dryRun: true }),
+    show: formatSkipPlan,
+  }),
   resume: change({
     http: 'POST /transactions/{name}/{id}/resume',
     summary: 'continue a failed workflow; finished steps keep their results',

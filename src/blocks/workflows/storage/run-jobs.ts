@@ -105,6 +105,9 @@ export class LeftToOthers extends Error {
   }
 }
 
+/** This worker's code cannot replay the run. The job is offered to all other workers of its queue. */
+export class Misfit extends Error {}
+
 export type Handler<Job> = (job: Job) => Promise<void>
 
 /** Runs the first task of a run in the process that starts it, without a job. */
@@ -131,6 +134,8 @@ export interface RunJobs {
     /** Offers each job at most once. False: run it here. */
     offer(queue: string, job: RunJob, worker: string): Promise<boolean>
   }
+  /** For a job whose run this worker cannot replay. True: throw {@link Misfit}, since another may have the code. */
+  mayPassOn?(queue: string, job: RunJob): Promise<boolean>
   /** Generates an id that sorts after all earlier ones. */
   newId(): string
   /** Whether a workflow can start in a SQL transaction on this engine. */

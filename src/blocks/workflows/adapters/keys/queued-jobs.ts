@@ -39,6 +39,7 @@ import {
   type Handler,
   jobKeyOf,
   LeftToOthers,
+  Misfit,
   redeliveryPrefix,
   type RepeatedStart,
   type RunJob,
@@ -54,6 +55,8 @@ import {
 } from '../../storage/run-jobs.ts'
 import { repeatData } from '../../../queues/repeats.ts'
 import { type JobData, stagedText, wakeText, workIn } from '../../storage/job-data.ts'
+import { keeps } from '../../../../core/contracts/compatibility.ts'
+import { MisfitJobs } from './misfit-jobs.ts'
 import { StickyJobs } from './sticky-jobs.ts'
 import { KeyTurns } from '../../storage/key-turns.ts'
 import type { TableJobs } from '../../storage/run-tables.ts'
@@ -76,6 +79,7 @@ const againMs = 500
 export class QueuedJobs implements KeyedJobs, TableJobs {
   readonly sticky: StickyJobs
   readonly shortcuts = new Map<string, Shortcut>()
+  readonly #misfits: MisfitJobs
   readonly #queues: QueueService
   readonly #options: QueueServiceOptions
   readonly #ids: Uuids
@@ -93,6 +97,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
     this.#options = options
     this.#queues = new QueueService(options)
     this.sticky = new StickyJobs(this.works.links)
+    this.#misfits = new MisfitJobs(this.works.links)
     this.#ids = new Uuids(options.world)
   }
 
@@ -251,6 +256,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
     if (this.#workers.has(queue)) return this.reserve(queue, reserved)
     this.#draining.delete(queue)
     const { world } = this.#options
+    if (!keeps(world, 'workflow-deploys')) this.#misfits.listen((each) => this.#workers.has(each))
     const handler = (given: RunJob): Promise<void> => {
       const data = workIn(given.data as JobData)
       const { id } = given
@@ -263,6 +269,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
       return (typeof data === 'string' ? (this.#handlers.get(queue) ?? handle)(job) : store(data, id))
         .finally(() => this.#running.delete(job))
         .catch((error: unknown) => {
+          if (error instanceof Misfit) return this.#misfits.offer(queue, given)
           if (error instanceof LeftToOthers) throw retryAfter(error.delayMs, error.message, { counts: false })
           // The job must come again however long this lasts.
           reportFailure(world, 'a workflow was interrupted; retrying', error, { queue })
@@ -270,6 +277,10 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
         })
     }
     this.#workers.set(queue, this.queue(queue, runQueue).process(handler, { concurrency }))
+  }
+
+  mayPassOn(queue: string, job: RunJob): Promise<boolean> {
+    return this.#misfits.mayOffer(queue, job)
   }
 
   schedules(queue: string): Schedules {
@@ -298,6 +309,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
 
   async drain(ownTasks?: Promise<void>): Promise<void> {
     this.sticky.close()
+    this.#misfits.close()
     for (const turns of this.#turns.values()) void turns.close()
     for (const queue of this.#workers.keys()) this.#draining.add(queue)
     await Promise.all([...this.#workers.values(), ...this.#stopping].map((worker) => worker.drain()))
@@ -308,6 +320,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
 
   close(): Promise<void> {
     this.sticky.close()
+    this.#misfits.close()
     return this.#queues.close()
   }
 

@@ -33,7 +33,8 @@ export class StickyJobs {
       failure: 'could not watch for the jobs of cached workflows; retrying',
       onBatch: (batch) => {
         if (batch.kind !== 'events') return
-        for (const event of batch.events) if (event.type === 'put') this.#claim(recordIn(event.kv))
+        for (const event of batch.events)
+          if (event.type === 'put') claimOffered(this.#links, recordIn(event.kv))
       },
     })
     return this.#name
@@ -60,15 +61,16 @@ export class StickyJobs {
   close(): void {
     this.#stop.abort()
   }
-
-  #claim({ queue, id }: Pick<Wake, 'queue' | 'id'>): void {
-    const link = this.#links.to(queue)
-    const due = change(link.queue, { id, ifState: ['delayed'], state: 'waiting' })
-    // A call with an addition also carries this process's claim, so no other worker gets in between.
-    link.run({ commands: [due, { queue: link.queue, type: 'add', jobs: [] }] }).catch(() => {})
-  }
 }
 
-function change(queue: string, one: JobChange): JobCommand {
+/** Takes a postponed job for this process. */
+export function claimOffered(links: QueueLinks, { queue, id }: Pick<Wake, 'queue' | 'id'>): void {
+  const link = links.to(queue)
+  const due = change(link.queue, { id, ifState: ['delayed'], state: 'waiting' })
+  // A call with an addition also carries this process's claim, so no other worker gets in between.
+  link.run({ commands: [due, { queue: link.queue, type: 'add', jobs: [] }] }).catch(() => {})
+}
+
+export function change(queue: string, one: JobChange): JobCommand {
   return { queue, type: 'change', changes: [one] }
 }

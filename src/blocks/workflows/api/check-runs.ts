@@ -1,0 +1,98 @@
+import { errorText } from '../../../core/base/error-text.ts'
+import type { DryReplay } from '../../../core/block/dry-start.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import { inChunks } from '../../../core/messages/in-chunks.ts'
+import type { RunParts } from '../commits/run-parts.ts'
+import { hasEnded, placeOf } from '../model/run-record.ts'
+import type { RunHead } from '../storage/run-store.ts'
+
+/** The runs of one workflow that share a reason. */
+export interface Finding {
+  readonly name: string
+  readonly reason: string
+  count: number
+  /** Up to 100. */
+  readonly ids: string[]
+}
+
+const pageSize = 500
+/** Whole histories in memory at once. */
+const runsAtOnce = 32
+const idsMax = 100
+const findingsMax = 1_000
+const replayMs = { base: 30_000, perStep: 10 }
+const undefinedReason = 'no workflow of this name is defined'
+
+/** Replays the open workflows of a store, a page at a time. It only reads. */
+export class RunCheck {
+  checked = 0
+  /** The runs that have a problem. */
+  failed = 0
+  readonly problems = new Map<string, Finding>()
+  readonly warnings = new Map<string, Finding>()
+  readonly #parts: Pick<RunParts, 'runs' | 'world'>
+  readonly #definitions: ReadonlyMap<string, DryReplay>
+
+  constructor(parts: Pick<RunParts, 'runs' | 'world'>, definitions: ReadonlyMap<string, DryReplay>) {
+    this.#parts = parts
+    this.#definitions = definitions
+  }
+
+  /** Of one name, or of all. Throws `timeout` if a function never comes to rest. */
+  async check(name?: string): Promise<void> {
+    const { search } = this.#parts.runs
+    const query = {
+      name,
+      state: 'open',
+      started: { fromMs: -Infinity, toMs: Infinity },
+      limit: pageSize,
+    } as const
+    let cursor: string | undefined
+    do {
+      const page = await search.page({ ...query, cursor, matches: ({ kind }) => kind === 'saga' }, {})
+      for (const some of inChunks(page.runs, () => 1, { bytesMax: runsAtOnce }))
+        await Promise.all(some.map((head) => this.#checkRun(head)))
+      cursor = page.cursor
+    } while (cursor !== undefined)
+  }
+
+  async #checkRun(head: RunHead): Promise<void> {
+    const { name, id } = placeOf(head.path)
+    const replay = this.#definitions.get(name)
+    const { problem, warning } = replay ? await this.#replay(head, replay) : { problem: undefinedReason }
+    this.checked += 1
+    if (problem !== undefined) this.failed += 1
+    if (problem !== undefined) note(this.problems, name, id, problem)
+    else if (warning !== undefined) note(this.warnings, name, id, warning)
+  }
+
+  async #replay(head: RunHead, replay: DryReplay): ReturnType<DryReplay> {
+    const [{ runs, world }, { path }] = [this.#parts, head]
+    // Workers go on meanwhile, so the run may have been replaced, or have ended.
+    const record = ((await runs.load(head)) ?? (await runs.read(path)))?.record
+    if (record === undefined || hasEnded(record)) return {}
+    const limit = new AbortController()
+    const timer = world.timers.after(replayMs.base + replayMs.perStep * record.steps.length, () =>
+      limit.abort(),
+    )
+    try {
+      return await replay(path, record, limit.signal)
+    } catch (error) {
+      if (!limit.signal.aborted) return { problem: errorText(error) }
+      const { name, id } = placeOf(path)
+      throw refusal(
+        'timeout',
+        `the replay of ${name} ${id} does not end; its function awaits something outside a step`,
+      )
+    } finally {
+      timer.cancel()
+    }
+  }
+}
+
+function note(findings: Map<string, Finding>, name: string, id: string, given: string): void {
+  const reason = findings.size < findingsMax || findings.has(`${name}\n${given}`) ? given : 'other reasons'
+  const finding = findings.get(`${name}\n${reason}`) ?? { name, reason, count: 0, ids: [] }
+  findings.set(`${name}\n${reason}`, finding)
+  if (finding.count++ < idsMax) finding.ids.push(id)
+}

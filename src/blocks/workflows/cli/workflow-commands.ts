@@ -1,0 +1,93 @@
+import type { Command } from 'commander'
+import { runOperation } from '../../../cli/command-desk.ts'
+import { addCommand } from '../../../cli/command-form.ts'
+import { print } from '../../../cli/output.ts'
+import { withLongProgress } from '../../../cli/progress.ts'
+import { reportFailure } from '../../../cli/report.ts'
+import { commandWorld, type TargetOptions, withStore } from '../../../cli/target.ts'
+import { counted } from '../../../core/base/counted.ts'
+import { textLines } from '../../../core/base/text-lines.ts'
+import { withoutCredentials } from '../../../core/base/url-text.ts'
+import { dryStartKey } from '../../../core/block/dry-start.ts'
+import { guarantees } from '../../../core/block/guarantees.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import { type Finding, RunCheck } from '../api/check-runs.ts'
+import { engine } from '../api/workflow-service.ts'
+import { OperatorService, operations } from '../operations/workflow-operations.ts'
+import { loadDefinitions } from './load-definitions.ts'
+
+const shownIds = 10
+const waitingHint =
+  'The module still awaits something, perhaps the store, which does not answer it. Define the workflows before that.'
+
+/** `althing workflows check`, and the dry runs of `skip`, whose released routes have no room for that field. */
+export function registerWorkflowCommands(parent: Command): void {
+  addCommand(parent, 'check', {
+    about: 'replay every open run against your code before a deploy; exit 1 if any would be parked or fail',
+    takes: {
+      '<module>': 'the file that defines your workflows, such as dist/main.js',
+      '--name <names...>': 'check only these workflows, if other services share the store',
+    },
+    more: '\nThe module runs with PORT=0, and its own client never reaches a store. Without --url, the check reads the store that the module opens.',
+    onlyReads: true,
+    run: async ({ module, name, ...target }) => {
+      const code = await check(module, name, target).catch((error: unknown) =>
+        reportFailure(error, target.json === true),
+      )
+      // The application's servers and timers would keep the process alive.
+      process.exit(code)
+    },
+  })
+  for (const command of parent.commands.filter((each) => ['skip', 'skip-step'].includes(each.name())))
+    command
+      .option('--dry-run', 'show what would be skipped and what would run, and change nothing')
+      .action(async (name: string, id: string, ...rest: unknown[]) => {
+        const options = command.opts<TargetOptions & { dryRun?: boolean; result?: string }>()
+        const step = typeof rest[0] === 'string' ? rest[0] : undefined
+        if (options.dryRun) await runOperation(operations.skipPlan, { name, id, step }, options)
+        else if (step === undefined) await runOperation(operations.skip, { name, id }, options)
+        else await runOperation(operations.skipStep, { name, id, step, result: options.result }, options)
+      })
+}
+
+async function check(
+  module: string,
+  names: readonly string[] | undefined,
+  target: TargetOptions,
+): Promise<number> {
+  const { definitions, url, isLoaded } = await loadDefinitions(commandWorld(), module)
+  if (definitions.size === 0)
+    throw refusal('not-found', `${module} has defined no workflow.${isLoaded ? '' : ` ${waitingHint}`}`)
+  let place = ''
+  const found = await withStore(
+    { ...target, url: target.url ?? url },
+    async ({ raw: store, world }, opened) => {
+      place = withoutCredentials(opened)
+      const service = new OperatorService({ store, world, accept: guarantees })
+      const all = new RunCheck(service[engine].parts, definitions)
+      const tell = (): string =>
+        `Replayed ${counted(all.checked, 'open run')}, of which ${all.failed} do not fit`
+      await withLongProgress(world.timers, target.json !== true, tell, async () => {
+        for (const name of names ?? [undefined]) await all.check(name)
+      }).finally(() => service.close())
+      return all
+    },
+    { [dryStartKey]: true } as object,
+  )
+  const { checked, failed } = found
+  const [problems, warnings] = [[...found.problems.values()], [...found.warnings.values()]]
+  const lacksCode = !isLoaded && problems.some(({ name }) => !definitions.has(name))
+  const text = textLines([
+    ...problems.flatMap((each) => linesOf(each, '')),
+    ...warnings.flatMap((each) => linesOf(each, 'warning: ')),
+    ...(lacksCode ? [waitingHint] : []),
+    `replayed ${counted(checked, 'open run')} of ${place}: ${failed === 0 ? 'none' : failed} would stop with this code`,
+  ])
+  await print(target.json, { checked, failed, problems, warnings }, text)
+  return failed === 0 ? 0 : 1
+}
+
+function linesOf({ name, reason, count, ids }: Finding, prefix: string): string[] {
+  const more = count > shownIds ? `, and ${count - shownIds} more` : ''
+  return [`${prefix}${name}: ${reason}`, `  ${ids.slice(0, shownIds).join(', ')}${more}`]
+}

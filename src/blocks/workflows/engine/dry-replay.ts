@@ -1,0 +1,27 @@
+import type { DryReplay } from '../../../core/block/dry-start.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import type { RunParts } from '../commits/run-parts.ts'
+import type { RunRecord } from '../model/run-record.ts'
+import { unknownSettingOf } from '../model/run-rules.ts'
+import { unstoredRun } from '../storage/run-store.ts'
+import { Journal } from './journal.ts'
+import { type WorkflowDefinition, WorkflowRun } from './workflow-run.ts'
+
+/** Its runs get no store and no queue, so nothing can be written. It changes the record that it is given. */
+export function dryReplayOf(world: World, definition: WorkflowDefinition): DryReplay {
+  return async (path, given, signal) => {
+    const record = given as RunRecord
+    const setting = unknownSettingOf(record)
+    if (setting !== undefined) return { problem: `it needs Althing ${setting} or later` }
+    const [wasUnchecked, isNew] = [record.isInputUnchecked, record.steps.length === 0]
+    const run = new WorkflowRun(new Journal({ world } as RunParts, unstoredRun(path, record)), definition)
+    const problem = await run.check(signal)
+    const failure =
+      isNew && run.ownError !== undefined ? `it would fail at its start: ${run.ownError}` : undefined
+    const warning =
+      record.isInputUnchecked === wasUnchecked
+        ? undefined
+        : "the schema refuses the stored input, but a run from before compatibility '0.7' goes on with it"
+    return { problem: problem ?? failure, warning }
+  }
+}
