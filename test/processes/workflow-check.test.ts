@@ -2,10 +2,13 @@ import { execFile } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { open } from 'althing'
 import { expect, onTestFinished, test } from 'vitest'
 import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
+import { poolOn } from '../conformance/sql/library-cases.ts'
 import { command, fixture } from './support/child.ts'
+import { year } from './fixtures/year-workflow.ts'
 import { eventually } from './support/eventually.ts'
 
 test.skipIf(postgresUnavailable() !== undefined)(
@@ -79,5 +82,48 @@ test.skipIf(postgresUnavailable() !== undefined)(
       out: reason('skips: ship'),
     })
     expect([await stored(), existsSync(effects)]).toEqual([before, false])
+  },
+)
+
+test.skipIf(postgresUnavailable() !== undefined)(
+  'the check of 100,000 open runs fits in 512 MiB',
+  { tags: 'long' },
+  async () => {
+    const server = await PostgresServer.start()
+    onTestFinished(() => server.stop())
+    await using althing = await open(server.url, { compatibility: '0.7', timeout: '1m' })
+    const years = althing.workflows.open('year', year)
+    await years.start(null, { id: 'first' })
+    for (let month = 1; month < 6; month++) await years.signal('first', 'due')
+    await eventually('the sixth month', async () => (await years.state('first')) === 6)
+    await years.close()
+    const pool = poolOn(server.url, 1)
+    onTestFinished(() => pool.end())
+    await pool.query(`
+    set search_path = althing;
+    insert into runs select (jsonb_populate_record(r, jsonb_build_object('id', 'copy' || n, 'run', gen_random_uuid()))).*
+      from runs r, generate_series(2, 100000) n;
+    insert into run_steps select r.run, s.n, s.step, s.result from runs r, run_steps s where r.id <> 'first';
+    analyze`)
+
+    const usage =
+      'data:text/javascript,process.on("exit",()=>console.error(JSON.stringify(process.resourceUsage())))'
+    const env = { ...process.env, STORE: server.url }
+    const startMs = performance.now()
+    const args = ['--import', usage, command, 'workflows', 'check', fixture('checked-service')]
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { env })
+    const { maxRSS, userCPUTime, systemCPUTime } = JSON.parse(
+      stderr.trim().split('\n').at(-1) ?? '',
+    ) as NodeJS.ResourceUsage
+    console.log(
+      {
+        wallS: (performance.now() - startMs) / 1e3,
+        cpuS: (userCPUTime + systemCPUTime) / 1e6,
+        MiB: maxRSS / 1024,
+      },
+      stderr,
+    )
+    expect(stdout).toMatch(/^replayed 100,?000 open runs .* none would stop/)
+    expect(maxRSS).toBeLessThan(512 * 1024)
   },
 )

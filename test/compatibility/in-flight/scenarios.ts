@@ -1,6 +1,7 @@
 import { diariesIn, dueTimer } from './actors.ts'
 import { openTurn } from './agent-turns.ts'
 import { keptDates } from './dates.ts'
+import { deployedGuard } from './deploys.ts'
 import { erasure } from './erasure.ts'
 import { keptTypes } from './kept-types.ts'
 import { liveDeltas, liveOutput, liveParts } from './live-output.ts'
@@ -35,6 +36,7 @@ export const scenarios: Scenarios = {
   ...workflows,
   ...workflowStates,
   actorCollections: diariesIn('diaries'),
+  deployedGuard,
   dueTimer,
   erasure,
   keptDates,
