@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest'
 import { actorLimits } from '../../src/blocks/actors/actor-parts.ts'
 import { headerFrom } from '../../src/blocks/queues/job-options.ts'
+import { failuresKeepMs } from '../../src/blocks/workflows/model/retention.ts'
 import { durationArgument } from '../../src/core/contracts/duration-argument.ts'
 import { readText } from '../architecture/source-tree.ts'
 
@@ -14,7 +15,8 @@ const sources: Record<string, readonly (string | number | undefined)[]> = {
     'QueueOptions.results.for',
   ],
   'BullMQ job': ['DefaultJobOptions.removeOnComplete'],
-  workflow: ['StepOptions.attempts', 'StartOptions.keepFor'],
+  // The pinned `attempts` only say when a run shows as parked.
+  workflow: [Infinity, 'StartOptions.keepFor', failuresKeepMs],
   'actor call': ['ActorsOptions.keepKeysFor', actorLimits.receiptMs],
   'actor tell': ['ActorRetryPolicy.attempts', 'ActorsOptions.keepKeysFor'],
   'actor timer or effect': ['ActorRetryPolicy.attempts'],

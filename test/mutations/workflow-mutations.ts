@@ -2,6 +2,42 @@ import type { Mutation } from './mutation.ts'
 
 export const workflowMutations: readonly Mutation[] = [
   {
+    name: 'outage-ends-a-run',
+    file: 'blocks/workflows/model/lifecycle.ts',
+    find: 'outlasts ? Infinity : policy.attempts',
+    replace: 'policy.attempts',
+    source: 'a subscription must outlast its provider',
+    test: '../test/workflow-model/workflow-model.test.ts',
+    title: 'outlasts an outage',
+  },
+  {
+    name: 'early-bug-ends-a-run',
+    file: 'blocks/workflows/model/bugs.ts',
+    find: ' && !rules.outlastsTrouble',
+    replace: '',
+    source: 'a bug after continueAsNew must wait for its fix',
+    test: '../test/workflow-model/workflow-model.test.ts',
+    title: 'before the first step',
+  },
+  {
+    name: 'restored-period-gets-new-keys',
+    file: 'blocks/workflows/commits/periods.ts',
+    find: '{ ...next, nonce }',
+    replace: 'next',
+    source: 'a restore must not charge a renewal again',
+    test: '../test/workflow-model/workflow-model.test.ts',
+    title: 'after a restore',
+  },
+  {
+    name: 'failure-expires-in-a-week',
+    file: 'blocks/workflows/model/retention.ts',
+    find: 'isLong ? failuresKeepMs : record.keepMs',
+    replace: 'record.keepMs',
+    source: 'a failure must outlast a holiday',
+    test: '../test/workflow-model/workflow-model.test.ts',
+    title: '90 days',
+  },
+  {
     name: 'parked-refund-is-never-retried',
     file: 'blocks/workflows/model/lifecycle.ts',
     find: 'policy.retriesParked === true',

@@ -2,7 +2,7 @@
 import type { RunEnd, RunRecord } from './run-record.ts'
 import { rulesOf } from './run-rules.ts'
 
-const failuresKeepMs = 90 * 86_400_000
+export const failuresKeepMs = 90 * 86_400_000
 
 type Retention = Partial<Pick<RunRecord, 'keepMs' | 'isKeepUnset' | 'isKeepDefault' | 'inheritedKeepMs'>>
 
