@@ -70,7 +70,7 @@ describe.each(Object.entries(kinds))('a failing %s', (kind, start) => {
     options: Options,
     delaysMs: number[],
     errorOf = (_run: number) => new Error('no'),
-    compatibility?: '0.5',
+    compatibility?: '0.5' | '0.7',
   ) =>
     simulate(async ({ store, world }) => {
       const times: number[] = []
@@ -89,11 +89,22 @@ describe.each(Object.entries(kinds))('a failing %s', (kind, start) => {
       }
     })
 
-  test('has the defaults of the manual', () => {
-    const delayMs = (_: unknown, i: number) =>
-      Math.min(durationArgument('max', max), durationArgument('first', first) * 2 ** i)
-    return expectDelays({}, Array.from({ length: Number(attempts) - 1 }, delayMs), undefined, '0.5')
-  })
+  if (kind !== 'step')
+    test('has the defaults of the manual', () => {
+      const delayMs = (_: unknown, i: number) =>
+        Math.min(durationArgument('max', max), durationArgument('first', first) * 2 ** i)
+      return expectDelays({}, Array.from({ length: Number(attempts) - 1 }, delayMs), undefined, '0.5')
+    })
+
+  if (kind === 'step') {
+    const delaysMs = (count: number, maxMs: number) =>
+      Array.from({ length: count }, (_, i) => Math.min(maxMs, durationArgument('first', first) * 2 ** i))
+    test('has no limit, and the pauses of the manual', () => {
+      const errorOf = (run: number) => (run <= 10 ? new Error('no') : reject('enough'))
+      return expectDelays({}, delaysMs(10, durationArgument('max', max.split(',')[0] ?? '')), errorOf, '0.7')
+    })
+    test('has ten attempts under 0.5', () => expectDelays({}, delaysMs(9, Infinity), undefined, '0.5'))
+  }
 
   const olderDelaysMs = { job: [1_000, 2_000], step: [200, 400] }[kind]
   if (olderDelaysMs !== undefined)

@@ -324,12 +324,13 @@ export const operations = {
       'show the timeline with input, results and stack traces; pass the --json output to replayWorkflow',
     input: {
       ...which,
+      run: wholeFrom(1).optional().describe('the number of an earlier run of this id (default: the latest)'),
       last: wholeFrom(1).optional().describe('show only this many of the newest steps'),
       offset: wholeFrom(0).default(0).describe('skip this many of the newest steps'),
     },
     answer: history.extend({ stepCount: whole }),
-    run: async ({ workflows }, { name, id, last = Infinity, offset }, call) => {
-      const { steps, ...rest } = await workflows.open(name).history(id, limitsOf(call))
+    run: async ({ workflows }, { name, id, run, last = Infinity, offset }, call) => {
+      const { steps, ...rest } = await workflows.open(name).history(id, { ...limitsOf(call), run })
       const end = Math.max(0, steps.length - offset)
       return { ...rest, stepCount: steps.length, steps: steps.slice(Math.max(0, end - last), end) }
     },
@@ -356,6 +357,10 @@ export const operations = {
     answer: z.object({
       id: words,
       isNew: z.boolean().describe('false if a run with this id already existed'),
+      existing: z
+        .enum(['open', 'ended'])
+        .optional()
+        .describe("the state of that run; needs compatibility '0.7'"),
     }),
     run: ({ workflows }, { name, input, at, ...options }, { signal }) => {
       if (at !== undefined && options.delay !== undefined)
