@@ -53,6 +53,8 @@ export interface Featured {
   readonly demands?: readonly Demand[]
   /** Makes the rival's rate a goal. */
   readonly mustMatchRival?: true
+  /** Another goal for the two rates. */
+  readonly goal?: (ours: number, theirs: number, demand: Demand) => Goal | undefined
 }
 
 export interface Headline {

@@ -1,4 +1,5 @@
 import { actorsHeadline } from './actors/actors-headline.ts'
+import { agentsHeadline } from './agents/agents-headline.ts'
 import { agoraHeadline, embeddedAgoraHeadline } from './agora/agora-headline.ts'
 import { cacheHeadline } from './cache/cache-headline.ts'
 import { sharedCacheHeadline } from './cache/shared-cache-headline.ts'
@@ -8,6 +9,7 @@ import { mapReduceHeadline } from './map-reduce/map-reduce-headline.ts'
 import { partitionHeadline } from './partition/partition-headline.ts'
 import { queueHeadline } from './queue/queue-headline.ts'
 import { resilienceHeadline } from './resilience/resilience-headline.ts'
+import { restateHeadline } from './restate/restate-headline.ts'
 import { ringHeadline } from './ring/ring-headline.ts'
 import { schedulerHeadline } from './scheduler/scheduler-headline.ts'
 import { storeHeadline } from './store/store-headline.ts'
@@ -19,7 +21,9 @@ import { workflowsHeadline } from './workflows/workflows-headline.ts'
 export const headlines = {
   queue: queueHeadline,
   workflows: workflowsHeadline,
+  restate: restateHeadline,
   actors: actorsHeadline,
+  agents: agentsHeadline,
   store: storeHeadline,
   'shared-cache': sharedCacheHeadline,
   gateway: gatewayHeadline,

@@ -51,7 +51,9 @@ export async function compareThroughput(
       for (const side of round % 2 === 0 ? order : order.toReversed())
         rates[side].push(await sides[side](callers, options.seconds, processes))
     const [ours, theirs] = [spreadOf(rates.ours), spreadOf(rates.theirs)]
-    const goal = featured.mustMatchRival && atLeast(ours.median, theirs.median, () => featured.rival.en)
+    const goal = featured.mustMatchRival
+      ? atLeast(ours.median, theirs.median, () => featured.rival.en)
+      : featured.goal?.(ours.median, theirs.median, demand)
     rows.push({ what, rivals: [spreadText(theirs)], ours: spreadText(ours), ...(goal && { goal }) })
   }
   return rows

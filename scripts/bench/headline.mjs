@@ -7,6 +7,7 @@ import { missingOf, missingText, programs, proxies } from '../install/servers.mj
 const rivals = {
   queue: ['redis-server', 'postgres'],
   workflows: ['postgres'],
+  agents: ['postgres'],
   'shared-cache': ['redis-server'],
   gateway: ['wrk', 'nginx'],
   store: ['etcd', 'h2load'],
