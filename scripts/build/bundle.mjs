@@ -1,7 +1,7 @@
 // Bundles the package, so that Node.js reads a few files at the start and not hundreds. The code goes to `dist/chunks`,
 // with the packages that it uses and their licences. Each entry point in `dist/src` becomes a small file that loads its
 // chunk. The other modules there are for this repository's tests and tools, and are not published.
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { build, rolldown } from 'rolldown'
 import { withCheapSpreads } from './cheap-spreads.mjs'
@@ -206,15 +206,31 @@ await build({
 const programText = (target) =>
   `#!/usr/bin/env node\nimport { createRequire } from 'node:module'\nawait createRequire(import.meta.url)('${target}')\n`
 
+const { dependencies } = JSON.parse(readFileSync(inTree('package.json'), 'utf8'))
+const chunksByFile = new Map(output.map((chunk) => [chunk.fileName, chunk]))
+
+/** The user's packages that a chunk requires as it loads. */
+function peersOf({ imports }, seen = new Set()) {
+  const isOurs = (id) =>
+    /^(node:|chunks\/|althing\/)/.test(id) ||
+    Object.keys(dependencies).some((name) => `${id}/`.startsWith(`${name}/`))
+  const unseen = imports.filter((id) => !seen.has(id) && seen.add(id))
+  return unseen.flatMap((id) =>
+    chunksByFile.has(id) ? peersOf(chunksByFile.get(id), seen) : isOurs(id) ? [] : id,
+  )
+}
+
 // `import` and `require` lead to the same chunk, so a process has one copy of every class.
 for (const chunk of output.filter((each) => each.isEntry)) {
   const { name, fileName, exports } = chunk
   const target = path.posix.relative(path.posix.dirname(name), fileName)
   const named = exports.filter((each) => each !== 'default')
   const unnamed = exports.includes('default') ? 'export default chunk.default\n' : ''
+  // Node.js cannot `require` an ES module that an `import` is still loading, so the entry waits for its peers first.
+  const peers = peersOf(chunk).map((id) => `import '${id}'\n`)
   const text = isProgram(chunk)
     ? programText(target)
-    : `import chunk from '${target}'\nexport const { ${named.join(', ')} } = chunk\n${unnamed}`
+    : `${peers.join('')}import chunk from '${target}'\nexport const { ${named.join(', ')} } = chunk\n${unnamed}`
   mkdirSync(path.dirname(inTree('dist', name)), { recursive: true })
   writeFileSync(inTree('dist', `${name}.js`), text)
   if (name.endsWith('/index'))
