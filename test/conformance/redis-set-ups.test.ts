@@ -1,4 +1,5 @@
 import { pathToFileURL } from 'node:url'
+import { toldInfoOf } from '../../src/engines/redis/scripts/server-info.ts'
 import { promisify } from 'node:util'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { openRedisStore } from '../../src/blocks/open-outside-stores.ts'
@@ -301,6 +302,21 @@ describe.skipIf(redisUnavailable() !== undefined)('Redis by its URL alone', () =
       if (keepBytes !== 0)
         await expect(store.range({ key: 'k', revision: 2 })).rejects.toMatchObject({ code: 'compacted' })
     }
+  })
+
+  test('keeps 3 MB of history where the server does not tell its limit', async () => {
+    const { url, server } = await started(startAlone({ maxmemory: '30mb' }))
+    await server.command('acl', 'setuser', 'app', 'on', '>secret', '~*', '&*', '+@all')
+    const store = await openRedisStore(world, { url: url.replace('//', '//app:secret@') })
+    onTestFinished(() => store.close())
+    const info = String(await server.command('info')).replace(/^maxmemory:.*/m, '')
+    // Scripts then use the fields that the client has stored.
+    await server.command('acl', 'setuser', 'app', '-info')
+    await server.command('hset', '{althing}:meta', 'toldInfo', toldInfoOf(info))
+    for (let i = 0; i < 60; i++)
+      await store.txn({ then: [{ op: 'put', key: 'k', value: new Uint8Array(100_000) }] })
+    expect((await store.range({ key: 'k', revision: 40 })).kvs[0]?.value).toHaveLength(100_000)
+    expect(await server.command('hlen', '{althing}:data')).toBeLessThanOrEqual(35)
   })
 
   test('keeps sessions through the switch to plain keys, and through a migration', async () => {

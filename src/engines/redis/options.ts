@@ -29,7 +29,8 @@ export interface RedisStoreOptions extends PollingOptions {
   readonly prefix?: string
   /**
    * The maximum bytes of history to keep, or 0 for no limit. Default: a tenth of `maxmemory`, up to 64 MiB,
-   * or no limit if `keepRevisions` and `keepMs` are both 0.
+   * or no limit if `keepRevisions` and `keepMs` are both 0. Where the server hides `maxmemory`, it is a tenth of the
+   * memory in use, and at least 3 MB.
    */
   readonly keepBytes?: number
   /** Changes whether the store keeps caches, rate limits and web sessions in plain keys. Stop its other clients first. Default: unchanged, and true for a new store. */

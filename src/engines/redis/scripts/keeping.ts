@@ -33,7 +33,10 @@ end
 local function boundHistory(keepBytes)
   if keepBytes == 0 or retired < math.max(262144, keepBytes / 256) then return end
   if keepBytes < 0 then
-    local max = tonumber(string.match(serverInfo('memory'), '\nmaxmemory:(%d+)') or 0)
+    local info = serverInfo('memory')
+    -- A limit that the server does not tell is at least what it uses, or the 30 MB of the smallest hosted plans.
+    local max = tonumber(string.match(info, '\nmaxmemory:(%d+)'))
+      or math.max(30000000, tonumber(string.match(info, '\nused_memory:(%d+)') or 0))
     keepBytes = math.min(67108864, max > 0 and max / 10 or math.huge)
   end
   local slices, total = struct.pack('>dd', revision, retired) .. (call('HGET', META, 'slices') or ''), retired

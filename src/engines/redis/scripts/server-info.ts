@@ -20,6 +20,6 @@ export const infoProbe =
 
 /** The value of `toldInfo` for a reply to `INFO`. A replica refuses to store it, so its server is a primary. */
 export function toldInfoOf(info: string): string {
-  const lines = info.match(/^(run_id|maxmemory|cluster_enabled):\w+/gm) ?? []
+  const lines = info.match(/^(run_id|maxmemory|used_memory|cluster_enabled):\w+/gm) ?? []
   return ['role:master', ...lines, 'run_id:unknown'].join('\n')
 }
