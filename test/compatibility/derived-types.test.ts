@@ -49,6 +49,15 @@ test('a table of search states compiles with and without `failed`', async () => 
   await expect(althing.workflows.search({ state: 'faild' })).rejects.toThrow('faild')
 })
 
+test('a table of purge states compiles with and without `completed`', () => {
+  type Derived = NonNullable<Parameters<Althing['queues']['overview']['purge']>[1]['state']>
+  const of05: Record<Derived, string> = { waiting: '', delayed: '', active: '', retrying: '', dead: '' }
+  const of06: Record<Derived, string> = { ...of05, completed: 'Completed' }
+  const labelOf = (state: Derived) => of06[state]
+  expect(labelOf('completed')).toBe('Completed')
+  expectTypeOf<'cancelled'>().not.toExtend<Derived>()
+})
+
 test("a status's `kind` has the five values of 0.5, and `WorkflowKind` adds `workflow`", () => {
   type Of05 = 'saga' | 'choreography' | '2pc' | '3pc' | 'tcc'
   expectTypeOf<WorkflowStatus['kind']>().toEqualTypeOf<Of05>()

@@ -75,6 +75,11 @@ export interface PurgeOptions extends Selection {
   readonly state?: Exclude<JobState, 'cancelled'> | undefined
 }
 
+/** A table with an entry for each of these states needs none for `completed`, which 0.5 lacked. */
+type EarlierPurgeOptions = Omit<PurgeOptions, 'state'> & {
+  readonly state?: Exclude<PurgeOptions['state'], 'completed'> | `completed${string}`
+}
+
 /** `undefined`: the job is not meant any more. `misses`: how often its batch has changed meanwhile. */
 type Change = (link: QueueLink, job: StoredJob, misses: number) => JobUpdate | undefined
 
@@ -194,8 +199,11 @@ export class QueueOverview {
   }
 
   /** Permanently deletes dead or completed jobs, or cancels unfinished ones. Returns their ids. */
-  async purge(queue: string, options: PurgeOptions): Promise<readonly string[]> {
-    options = callOptions(this.#world, options, [...selectionNames, 'state'])
+  purge(queue: string, options: PurgeOptions): Promise<readonly string[]>
+  /** The same call. Programs for 0.5 derive their types from this signature. */
+  purge(queue: string, options: EarlierPurgeOptions): Promise<readonly string[]>
+  async purge(queue: string, given: EarlierPurgeOptions): Promise<readonly string[]> {
+    const options = callOptions(this.#world, given as PurgeOptions, [...selectionNames, 'state'])
     const { state = 'dead', signal, fence } = options
     checkOneOf('state', state, jobStates)
     return await this.#on(queue, options, async (link) => {
