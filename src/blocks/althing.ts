@@ -4,7 +4,13 @@ import { checkOptionNames, type Setting } from '../core/contracts/call-options.t
 import { hostname } from 'node:os'
 import { applicationLogger } from '../world/application-logger.ts'
 import { ShutdownBudget, type UnfinishedWork } from '../core/block/shutdown-budget.ts'
-import { chosenCompatibility, withCompatibility, keeps } from '../core/contracts/compatibility.ts'
+import {
+  asBinding,
+  chosenCompatibility,
+  withCompatibility,
+  keeps,
+  warnOfNoSetting,
+} from '../core/contracts/compatibility.ts'
 import { reportPlaces } from '../core/admission/place-reports.ts'
 import { detached } from '../core/base/async-context.ts'
 import type { Duration } from '../core/base/duration.ts'
@@ -237,6 +243,9 @@ export async function open(target: string | OwnClient, options: OpenOptions = {}
       const { openEventually } = await lateModule(() => import('../engines/open/awaited-store.ts'))
       return await openEventually({ scheme, source }, options, connect)
     })
+    const isOfProgram =
+      !(asCommand in options || asBinding in options) && simulatedPlaceOf(options) === undefined
+    if (isOfProgram && scheme !== 'memory') warnOfNoSetting(settingOf(options))
     return clientOn({ store, world }, scheme, { ...options, ...observers, pairedLog, pairedBlobs, url })
       .althing
   } catch (error) {

@@ -25,7 +25,7 @@ export interface TargetOptions {
   readonly onlyReads?: boolean
 }
 
-type StoreOptions = Pick<OpenOptions, 'accept' | 'configKeys' | 'clusterId' | 'mustExist'>
+type StoreOptions = Pick<OpenOptions, 'accept' | 'configKeys' | 'clusterId' | 'mustExist' | 'timeout'>
 
 /** A store found without being told which. */
 interface Found {
@@ -241,7 +241,7 @@ export async function openStore(url: string, world?: World, options: StoreOption
   const own = url.startsWith('althing:')
     ? options
     : { ...options, clusterId: undefined, mustExist: undefined }
-  return await open(url, url.startsWith('file:') ? own : { ...own, ...commandOptions, world })
+  return await open(url, { ...own, ...commandOptions, ...(!url.startsWith('file:') && { world }) })
 }
 
 /** The addresses of the nodes in an `althing://` URL. Throws `invalid-argument` for that of another engine. */

@@ -29,6 +29,25 @@ test('only the first open of an old folder without the setting warns', async () 
   expect(await warnings(`file:${scratchFolder('new')}`)).toEqual([false, false])
 })
 
+test('a program without a setting is told once what to add, but no command, binding or test in memory', async () => {
+  const [a, b] = ['a', 'b'].map((name) => `file:${scratchFolder(name)}`) as [string, string]
+  const old = scratchFolder('old')
+  unpackFolder(readStored('releases/9de544b/embedded-log.json.gz'), old)
+  const warned = async (...args: string[]) => {
+    const { stderr } = await promisify(execFile)(process.execPath, args)
+    return stderr.match(/\[ALTHING_COMPATIBILITY].*/g) ?? []
+  }
+  const opening = (...calls: unknown[][]) =>
+    `for (const call of ${JSON.stringify(calls)}) await (await (await import('althing')).open(...call)).close()`
+  const program = (text: string) => warned('--input-type=module', '-e', text)
+  expect(await program(opening([a], [b]))).toEqual([expect.stringContaining("{ compatibility: '0.7' }")])
+  expect(await program(opening([`file:${old}`]))).toEqual([expect.stringContaining('0.2 or earlier')])
+  const binding = `const queue = new (await import('althing/bullmq')).Queue('mail', { connection: ${JSON.stringify(b)} })
+    await queue.add('hello', {}); await queue.close()`
+  expect(await program(`${opening(['memory:'], [a, { compatibility: '0.4' }])}; ${binding}`)).toEqual([])
+  expect(await warned('dist/src/cli/main.js', 'put', 'greeting', 'hello', '--url', a)).toEqual([])
+})
+
 test.for([
   ['postgres', 'schema'],
   ['redis', 'prefix'],

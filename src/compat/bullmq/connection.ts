@@ -2,6 +2,7 @@ import { quietWorld, simulatedPlaceOf } from '../../engines/open/open-engine.ts'
 import { declaredAdapters } from '../../blocks/declared-adapters.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { Althing, open } from '../../blocks/althing.ts'
+import { asBinding } from '../../core/contracts/compatibility.ts'
 import type { Any } from './any.ts'
 import { type Target, targetOf } from './redis-target.ts'
 
@@ -87,8 +88,11 @@ export class Connection {
   }
 }
 
+const bindingOptions: object = { [asBinding]: true }
+
 async function openTarget(target: Target): Promise<Althing> {
-  if ('url' in target && (target.more === undefined || simulatedPlaceOf({}))) return await open(target.url)
+  if ('url' in target && (target.more === undefined || simulatedPlaceOf({})))
+    return await open(target.url, bindingOptions)
   const { connectRedis } = await import('../../engines/redis/open-redis-store.ts')
   const world = quietWorld('.')
   return new Althing(await detached(() => connectRedis(world, target, declaredAdapters())), world)

@@ -7,6 +7,7 @@ import type { Timers } from '../../core/contracts/world.ts'
 import { Buckets } from '../../blocks/files/buckets/buckets.ts'
 import { FreshFiles } from '../../world/fresh-files.ts'
 import { type Althing, open, type OpenOptions } from '../../blocks/althing.ts'
+import { commandOptions } from '../../core/contracts/format-level.ts'
 import { HttpListener, type HttpTls } from '../../server/http-listener.ts'
 import { type AccessKey, parseAccessKeys } from './access-keys.ts'
 import { abortOldUploads } from './old-uploads.ts'
@@ -172,7 +173,7 @@ export class S3Endpoint {
     const { url, blobs } = this.#options
     const login =
       this.#logins.get(token) ??
-      open(url, { token, blobs }).catch((error: unknown) => {
+      open(url, { ...commandOptions, token, blobs }).catch((error: unknown) => {
         this.#logins.delete(token)
         throw error
       })

@@ -73,10 +73,27 @@ export function withCompatibility(world: World, { compatibility }: Pick<World, '
   return world
 }
 
+/** On `globalThis`, so that a process that reloads its modules is told only once. */
+export const settingNamed = Symbol.for('althing.settingNamed')
+
+/** In the options of `open`: a binding opens this client, so its user cannot pass a setting. */
+export const asBinding: unique symbol = Symbol('asBinding')
+
+/** Tells a program without a setting what to add, unless the finding of old data has done so. */
+export function warnOfNoSetting(world: Pick<World, 'compatibility'>): void {
+  if (chosenCompatibility(world.compatibility) !== undefined || Reflect.has(globalThis, settingNamed)) return
+  Reflect.set(globalThis, settingNamed, true)
+  const text =
+    `open() has no compatibility setting, so it keeps the defaults of Althing ${unset}. In a new program, add ` +
+    `{ compatibility: '${newestRelease}' } to its options. For an existing one, see docs/operations/upgrades.md`
+  warnOnce('ALTHING_COMPATIBILITY', 'no setting', text)
+}
+
 /** Names the setting to a program that has found old data, unless it has chosen a release. */
 export function warnOfEarlierRelease(world: Pick<World, 'compatibility'>, finding: string): void {
   if (chosenCompatibility(world.compatibility) !== undefined) return
   const advice =
     "To run a program written for 0.1 unchanged, pass compatibility: '0.1' to open(), or set ALTHING_COMPATIBILITY=0.1"
+  Reflect.set(globalThis, settingNamed, true)
   warnOnce('ALTHING_COMPATIBILITY', finding, `${finding}. ${advice} (docs/operations/upgrades.md)`)
 }

@@ -21,6 +21,6 @@ export function formatLevelIn(kv: KeyValue | undefined): FormatLevel {
 /** Commands and consoles write these, so they do not make a store used. In key order. */
 export const operatorPrefixes = ['/althing/accepted/', '/althing/alerts/', '/althing/doctor/']
 
-/** In the options of `open`: this is no application, so it leaves the level of a new store undecided. */
-export const asCommand: unique symbol = Symbol('asCommand')
+/** In the options of `open`: this is no application, so it leaves the level of a new store undecided. The key commands have a bundle of their own, hence `Symbol.for`. */
+export const asCommand: unique symbol = Symbol.for('althing.asCommand')
 export const commandOptions: object = { [asCommand]: true }
