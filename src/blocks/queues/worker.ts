@@ -170,6 +170,11 @@ export class JobWorker<Payload = unknown> {
     return this.#loop.active
   }
 
+  /** @internal */
+  get hasBacklog(): boolean {
+    return this.#loop.hasBacklog
+  }
+
   /**
    * Stops taking jobs, and resolves when the running ones have finished or the worker is closed. `signal`
    * cancels only the wait.

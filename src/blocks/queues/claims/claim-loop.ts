@@ -88,6 +88,8 @@ export class ClaimLoop implements Claimer, ClaimOwner {
   #claimsWithAdds = 0
   #isRated = false
   #mayFindJobs = true
+  /** The last claim took all that waited, and this worker has had room for more since. */
+  #isCaughtUp = false
   #isBackingOff = false
   /** A call failed, so the store may have jobs under this worker's name that it does not know. */
   #isUnsure = false
@@ -120,6 +122,11 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     return this.#running
   }
 
+  /** Whether jobs may be waiting for one of this worker's slots. */
+  get hasBacklog(): boolean {
+    return !this.#isCaughtUp || this.#ready.length > 0
+  }
+
   /** False while the worker is paused or drains. */
   get isTaking(): boolean {
     return this.#concurrency > 0
@@ -139,6 +146,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
   /** Sets how many jobs may run at once. Zero pauses the worker. */
   setConcurrency(slots: number): void {
     this.#concurrency = slots
+    if (this.#room <= 0) this.#isCaughtUp = false
     this.#startReady()
     this.#returnExcess()
     this.#wake()
@@ -204,6 +212,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     if (this.#returning > 0) this.#returnReady()
     this.#isRated = reply.isRated
     const isShort = reply.jobs.length < this.#asked
+    this.#isCaughtUp = isShort
     this.#wakeups?.claimed(reply)
     this.#wakeAfter(isShort ? this.#nextAlarmMs(reply) : 0)
     this.#hasAlarmRung = false

@@ -303,6 +303,10 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
     return [...this.#running].map(({ data }) => data)
   }
 
+  hasBacklog(queue: string): boolean {
+    return this.#workers.get(queue)?.hasBacklog !== false
+  }
+
   isDraining(queue: string): boolean {
     return this.#draining.has(queue)
   }

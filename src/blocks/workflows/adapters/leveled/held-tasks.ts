@@ -89,7 +89,9 @@ export class HeldTasks implements OwnTasks {
     if (wake === undefined || worker === undefined || tables === undefined || hasKeys || !lease?.isValid)
       return undefined
     const isFree = worker.busy < worker.concurrency && !this.#tasks.has(wake.path)
-    return isFree && !this.#jobs.isDraining(wake.queue)
+    // A new run must not pass waiting ones. With one slot the order is exact, and only the queue knows it.
+    const isNext = worker.concurrency > 1 && !this.#jobs.hasBacklog(wake.queue)
+    return isFree && isNext && !this.#jobs.isDraining(wake.queue)
       ? this.#start(tables, lease, worker, commit, wake)
       : undefined
   }
