@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os'
 import { declaredAdapters } from '../../src/blocks/declared-adapters.ts'
 import { runFormat } from '../../src/blocks/workflows/adapters/postgres/run-format.ts'
 import { dataTables, signalKinds } from '../../src/blocks/workflows/adapters/postgres/sql/tables.ts'
-import { withRunLevel } from '../../src/blocks/workflows/adapters/leveled/run-level.ts'
 import { type RunFormat, type RunTables, runFormatOf } from '../../src/blocks/workflows/storage/run-tables.ts'
 import { moveAllRuns } from '../../src/blocks/workflows/adapters/leveled/upgrade-runs.ts'
 import { decorated } from '../../src/core/base/decorated.ts'
@@ -66,7 +65,7 @@ export class PostgresPlace {
     await this.#loop.waitFor(this.#raise(false))
     await pause()
     let moved = 0
-    await withRunLevel(parts, (level) => moveAllRuns(parts.store, level, (count) => (moved = count)))
+    await moveAllRuns(parts, (count) => (moved = count))
     this.moved += moved
   }
 

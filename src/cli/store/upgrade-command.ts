@@ -35,20 +35,25 @@ async function upgrade(options: Typed<typeof takes>): Promise<void> {
       'not-found',
       "this database has no store to upgrade. A new store begins at the newest format if your application opens it with compatibility: '0.7'",
     )
-  const report = await withStore({ ...options, url }, ({ raw: store, world }) => {
-    let progress = 'Checking the store'
-    const onProgress = ({ count, items, place }: UpgradeStep, moved: number): void => {
-      progress = `Moving ${items} to ${place}: ${Math.min(moved, count)} of ${count}`
-      if (moved === 0 && json !== true) process.stderr.write(textLines([`${progress} ...`]))
-    }
-    const work = () => upgradeStore({ store, world, dryRun, onProgress })
-    return withLongProgress(world.timers, json !== true, () => progress, work)
-  })
+  const report = await withStore(
+    { ...options, url },
+    ({ raw: store, world }) => {
+      let progress = 'Checking the store'
+      const onProgress = ({ count, items, place }: UpgradeStep, moved: number): void => {
+        progress = `Moving ${items} to ${place}: ${Math.min(moved, count)} of ${count}`
+        if (moved === 0 && json !== true) process.stderr.write(textLines([`${progress} ...`]))
+      }
+      const work = () => upgradeStore({ store, world, dryRun, onProgress })
+      return withLongProgress(world.timers, json !== true, () => progress, work)
+    },
+    url.startsWith('postgres') ? { timeout: '30s' } : {},
+  )
   await print(json, { ...report, dryRun }, textLines(linesOf(report, dryRun)))
-  if (report.obstacles.length > 0) process.exitCode = 1
+  if (report.obstacles.length > 0 || report.damage !== undefined) process.exitCode = 1
 }
 
-function linesOf({ from, to, wasUnfinished, steps, obstacles }: UpgradeReport, dryRun: boolean): string[] {
+function linesOf(report: UpgradeReport, dryRun: boolean): string[] {
+  const { from, to, wasUnfinished, steps, obstacles, damage } = report
   if (steps.length === 0) return [`Nothing to do: format level ${from} is the newest for this engine.`]
   const moves = steps.map(({ count, items, place }) => `  ${items} to ${place}: ${count}`)
   if (!dryRun) return [`The store has format level ${to} now. Moved:`, ...moves, noWayBack]
@@ -58,6 +63,7 @@ function linesOf({ from, to, wasUnfinished, steps, obstacles }: UpgradeReport, d
       : `Would raise the format level from ${from} to ${to}, and move:`,
     ...moves,
     ...obstacles.map((obstacle) => `Not possible yet: ${obstacle}.`),
+    ...(damage === undefined ? [] : [`Would not finish, because ${damage}.`]),
     noWayBack,
     'Nothing was changed.',
   ]

@@ -21,6 +21,10 @@ export interface FormatChange {
   count(): Promise<number>
   /** Raises the level, and marks it `isMoving`. Idempotent. False: an older release has just started a worker. */
   raise(): Promise<boolean>
+  /** Fails or answers as `raise` would, but changes nothing. */
+  rehearse(): Promise<boolean>
+  /** Names the items that `move` would leave behind, if any, and says what to do. */
+  findDamage(): Promise<string | undefined>
   /** Moves the items while they are in use, and then removes the mark. It may stop at any point, and run again. */
   move(report: (moved: number) => void): Promise<void>
 }

@@ -73,6 +73,16 @@ export async function pendingSql(
   return transactions.map((text, i) => `begin;${i === 0 ? start : ''}\n${text}\ncommit;\n\n`).join('')
 }
 
+/** The statements that would create the missing tables of a series, for a transaction of the caller's. */
+export async function pendingCreation(
+  client: PostgresClient,
+  place: Place,
+  series: MigrationSeries,
+): Promise<string> {
+  const { version, newest, transactions } = await planOf(client, place, series)
+  return version < newest ? beginCreation(place, series.table) + transactions.join('\n') : ''
+}
+
 async function planOf(
   client: PostgresClient,
   place: Place,

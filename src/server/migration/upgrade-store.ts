@@ -2,7 +2,7 @@
 import { declared } from '../../blocks/declared.ts'
 import { shownVersion } from '../../core/base/version.ts'
 import { readKeys } from '../../core/block/key-operations.ts'
-import { refusal } from '../../core/contracts/errors.ts'
+import { asAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { formatLevelIn, formatLevelKey } from '../../core/contracts/format-level.ts'
 import type { FormatChange, FormatStep } from '../../core/contracts/format-step.ts'
 import type { Store } from '../../core/contracts/store.ts'
@@ -15,7 +15,7 @@ export interface UpgradeOptions {
   readonly store: Store
   /** The clock and timers, such as `althing.world`. */
   readonly world: World
-  /** Changes nothing, and only reports the steps and obstacles. Default: false. */
+  /** Tries the upgrade without changing anything, and reports the steps, obstacles and damage. Default: false. */
   readonly dryRun?: boolean | undefined
   /** Called when a step begins, and after each batch of items. */
   readonly onProgress?: ((step: UpgradeStep, moved: number) => void) | undefined
@@ -45,6 +45,8 @@ export interface UpgradeReport {
   readonly steps: readonly UpgradeStep[]
   /** What prevents the upgrade. Only a dry run returns any. */
   readonly obstacles: readonly string[]
+  /** Names the damaged items that an upgrade would leave behind. Only a dry run returns it, and only if there are any. */
+  readonly damage?: string | undefined
 }
 
 interface DueStep {
@@ -53,13 +55,14 @@ interface DueStep {
 }
 
 const maxNamed = 20
+const olderWorker = 'a worker of an older release has just run. Try again'
 
 /**
  * Raises a store to the newest format level, and moves its data while it is in use. Older releases cannot use the store
  * afterwards. An interrupted upgrade continues when it is called again.
  *
- * It rejects with `incompatible-peer`, and changes nothing, while hosts or workers of an older release run. It rejects
- * with `corrupt` if it has moved all but some damaged items.
+ * It rejects with `incompatible-peer`, and changes nothing, while hosts or workers of an older release run, or if new
+ * tables would stop a logical subscriber. It rejects with `corrupt` if it has moved all but some damaged items.
  *
  * @example
  * ```ts
@@ -78,7 +81,11 @@ export async function upgradeStore(options: UpgradeOptions): Promise<UpgradeRepo
   const raises = due.filter(({ step }) => step.level > from)
   const obstacles = await obstaclesOf(store, raises)
   const report = { from, to: steps.at(-1)?.level ?? from, wasUnfinished, steps, obstacles }
-  if (dryRun) return report
+  if (dryRun) {
+    if (obstacles.length === 0) obstacles.push(...(await rehearsed(raises)))
+    const damage = await due[0]?.change.findDamage()
+    return damage === undefined ? report : { ...report, damage }
+  }
   if (obstacles.length > 0) throw refused(obstacles)
   for (const [i, { step, change }] of due.entries()) {
     if (step.level > from && !(await change.raise())) throw refused(await obstaclesOf(store, raises))
@@ -121,7 +128,17 @@ async function obstaclesOf(store: Store, raises: readonly DueStep[]): Promise<st
   return obstacles
 }
 
+/** Only the first raise can be tried, since the others build on it. */
+async function rehearsed([first]: readonly DueStep[]): Promise<string[]> {
+  try {
+    return (await first?.change.rehearse()) === false ? [olderWorker] : []
+  } catch (cause) {
+    const { code, message } = asAlthingError(cause)
+    return [code === 'permission-denied' ? `${message}. Upgrade as the owner of the schema` : message]
+  }
+}
+
 function refused(obstacles: readonly string[]): Error {
-  const reason = obstacles.join('. Also, ') || 'a worker of an older release has just run. Try again'
+  const reason = obstacles.join('. Also, ') || olderWorker
   return refusal('incompatible-peer', `cannot upgrade the store: ${reason}`, { obstacles })
 }

@@ -21,7 +21,6 @@ import { PagedRun } from '../adapters/keys/paged-run.ts'
 import { putReceipt, putRun } from '../adapters/keys/put-back.ts'
 import { transactionsPrefix } from '../adapters/keys/run-keys.ts'
 import { jobKeyOf, redeliveryPrefix } from '../storage/run-jobs.ts'
-import { withRunLevel } from '../adapters/leveled/run-level.ts'
 import type { RunHead } from '../storage/run-store.ts'
 import { type RunContents, runFormatOf, type WholeRun } from '../storage/run-tables.ts'
 import { moveAllRuns } from '../adapters/leveled/upgrade-runs.ts'
@@ -65,7 +64,7 @@ export class TableRunMover implements RunMover {
       await tables.clear()
       await write([putJson(formatLevelKey, { level: newestFormatLevel, isMoving: true })])
       const parts = { store: to, world: world as World }
-      await this.#patiently(() => withRunLevel(parts, (level) => moveAllRuns(to, level, () => {})))
+      await this.#patiently(() => moveAllRuns(parts, () => {}))
     })
     return true
   }

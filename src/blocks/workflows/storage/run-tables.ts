@@ -97,9 +97,20 @@ export interface RunTables extends RunStore {
 /** `used`: the store had to be new. */
 export type RaiseOutcome = 'raised' | 'used' | 'older-workers'
 
+export interface LevelParts {
+  readonly store: Store
+  readonly world: World
+  /** For calls to the tables. Default: the store's. */
+  readonly timeoutMs?: number | undefined
+}
+
 export interface RunFormat {
   /** Why this store cannot have the tables, if so. */
   obstacle(): Promise<string | undefined>
+  /** What creating the tables would break beside the store, if anything. */
+  harm(): Promise<string | undefined>
+  /** Does what `raise(false)` would, and rolls it back. */
+  rehearse(): Promise<RaiseOutcome>
   /** Creates or updates the tables, without using them. */
   prepare(): Promise<void>
   /** Creates the tables, and raises the store's level. Older releases can then write no run. Idempotent. */
@@ -107,7 +118,7 @@ export interface RunFormat {
   /** For a migration from or to a store whose level is raised. */
   contents(): RunContents
   /** For a store whose level is raised. */
-  open(parts: { readonly store: Store; readonly world: World }, jobs: TableJobs): RunTables
+  open(parts: LevelParts, jobs: TableJobs): RunTables
 }
 
 /** Absent unless the engine has tables for runs. */

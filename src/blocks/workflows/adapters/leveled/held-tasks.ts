@@ -29,6 +29,8 @@ interface Worker {
   held: number
   /** Held tasks that have lasted. The queue's worker claims that many jobs fewer. */
   slow: number
+  /** A start has found no slot. All held tasks then count as slow, since a job that is claimed too early loses its turn. */
+  isCrowded?: boolean
   /** Claimed jobs that wait for a held task to end. */
   readonly waiting: Set<() => void>
 }
@@ -89,6 +91,7 @@ export class HeldTasks implements OwnTasks {
     if (wake === undefined || worker === undefined || tables === undefined || hasKeys || !lease?.isValid)
       return undefined
     const isFree = worker.busy < worker.concurrency && !this.#tasks.has(wake.path)
+    if (worker.busy >= worker.concurrency && worker.held > 0) this.#reserve(wake.queue, worker, true)
     // A new run must not pass waiting ones. With one slot the order is exact, and only the queue knows it.
     const isNext = worker.concurrency > 1 && !this.#jobs.hasBacklog(wake.queue)
     return isFree && isNext && !this.#jobs.isDraining(wake.queue)
@@ -126,6 +129,7 @@ export class HeldTasks implements OwnTasks {
     this.#tasks.set(wake.path, task)
     worker.busy += 1
     worker.held += 1
+    if (worker.isCrowded) this.#reserve(wake.queue, worker, false)
     const starting = tables.startHeld(commit, lease.id)
     const run = async (token: unknown): Promise<void> => {
       if (typeof token !== 'number') return
@@ -141,6 +145,7 @@ export class HeldTasks implements OwnTasks {
           this.#tasks.delete(wake.path)
           worker.held -= 1
           leave(worker)
+          if (worker.isCrowded) this.#reserve(wake.queue, worker, worker.held > 0)
         }),
     )
     const token = await starting
@@ -158,7 +163,10 @@ export class HeldTasks implements OwnTasks {
     }: Wake & { readonly owner: number; readonly traceparent: string | undefined },
   ): Promise<void> {
     const [world, tables, path] = [this.#world, this.#level.tables as RunTables, job.data]
-    const countSlow = (change: number): void => this.#jobs.reserve(queue, (worker.slow += change))
+    const countSlow = (change: number): void => {
+      worker.slow += change
+      this.#reserve(queue, worker, worker.isCrowded)
+    }
     let stopWatching: (() => void) | undefined
     const slow = world.timers.after(slowMs, () => {
       countSlow(1)
@@ -188,6 +196,11 @@ export class HeldTasks implements OwnTasks {
     )
     // The upkeep repeats a release that fails.
     await (job.isReleased ? tables.commit({ wake }) : tables.release(owner, wake)).catch(() => {})
+  }
+
+  #reserve(queue: string, worker: Worker, isCrowded = false): void {
+    worker.isCrowded = isCrowded
+    this.#jobs.reserve(queue, isCrowded ? worker.held : worker.slow)
   }
 
   /** Takes over the place of a task that ends. A job that would wait long goes back to its queue. */

@@ -4,18 +4,19 @@ import { detached } from '../../../../core/base/async-context.ts'
 import { writtenAt } from '../../../../core/block/key-operations.ts'
 import { SharedReads } from '../../../../core/block/shared-reads.ts'
 import { formatLevelIn, formatLevelKey } from '../../../../core/contracts/format-level.ts'
-import type { Store } from '../../../../core/contracts/store.ts'
+import { type Compare, limitsOf, type Store } from '../../../../core/contracts/store.ts'
 import type { Timer, World } from '../../../../core/contracts/world.ts'
 import { KeyRunStore } from '../keys/key-run-store.ts'
 import type { KeyedJobs } from '../../storage/keyed-jobs.ts'
 import { takeOut } from '../keys/take-out.ts'
-import { type RunTables, runFormatOf, type TableJobs } from '../../storage/run-tables.ts'
+import { type LevelParts, type RunTables, runFormatOf, type TableJobs } from '../../storage/run-tables.ts'
 
 /** A write to the keys has found that the level is raised, and has changed nothing. */
 export class LevelRaised extends Error {}
 
 const isFirstLevel = writtenAt(formatLevelKey, 0)
 const lookMs = 2_000
+const moveAttempts = 3
 
 /** What this process knows of its store's level, and the run store of each level. */
 export class RunLevel {
@@ -25,6 +26,7 @@ export class RunLevel {
   tables: RunTables | undefined
   /** Some runs may be in the keys. */
   hasKeys = true
+  readonly #parts: LevelParts
   readonly #store: Store
   readonly #world: World
   readonly #jobs: TableJobs
@@ -33,10 +35,14 @@ export class RunLevel {
   #timer: Timer | undefined
   #isClosed = false
 
-  constructor(
-    { store, world }: { readonly store: Store; readonly world: World },
-    jobs: KeyedJobs & TableJobs,
-  ) {
+  constructor(parts: LevelParts, jobs: KeyedJobs & TableJobs) {
+    const { store, world } = parts
+    // A user's transaction may need all the room, beside a job's fence. Its run's own key then guards it: see `move`.
+    const guarded = (compare: readonly Compare[]): readonly Compare[] =>
+      compare.length + 2 > limitsOf(store.capabilities).txnOperationsMax
+        ? compare
+        : [...compare, isFirstLevel]
+    this.#parts = parts
     this.#store = store
     this.#world = world
     this.#jobs = jobs
@@ -47,12 +53,11 @@ export class RunLevel {
         return await store.txn(request, options)
       if (this.tables !== undefined) throw new LevelRaised()
       // The other branch of a sweep deletes only what is due.
-      const reply = await store.txn({ ...request, compare: [...compare, isFirstLevel] }, options)
+      const reply = await store.txn({ ...request, compare: guarded(compare) }, options)
       return reply.succeeded ? reply : await this.#unlessRaised(reply)
     }
     const write: KeyedJobs['write'] = async ({ compare, then }, ...rest) =>
-      (await jobs.write({ compare: [...compare, isFirstLevel], then }, ...rest)) ||
-      (await this.#unlessRaised(false))
+      (await jobs.write({ compare: guarded(compare), then }, ...rest)) || (await this.#unlessRaised(false))
     this.keys = new KeyRunStore(
       { store: decorated(store, { txn }), world },
       decorated<KeyedJobs>(jobs, { write }),
@@ -66,7 +71,7 @@ export class RunLevel {
     if (level === 1) return this.tables
     const format = await runFormatOf(this.#store)
     if (this.tables === undefined) {
-      this.tables = format?.open({ store: this.#store, world: this.#world }, this.#jobs)
+      this.tables = format?.open(this.#parts, this.#jobs)
       if (this.#isClosed) void this.tables?.close()
     }
     if (isMoving !== true) this.hasKeys = false
@@ -74,10 +79,12 @@ export class RunLevel {
     return this.tables
   }
 
-  /** Moves the run to the tables, if the keys have it. */
+  /** Moves the run to the tables, if the keys have it. A repair, or a commit without the level's guard, may change it meanwhile. */
   async move(path: string): Promise<void> {
-    const moved = this.hasKeys ? await takeOut(this.#store, this.keys, path) : undefined
-    if (moved !== undefined) await this.tables?.import(moved)
+    for (let left = moveAttempts; left > 0 && this.hasKeys; left--) {
+      const moved = await takeOut(this.#store, this.keys, path)
+      if (moved === undefined || (await this.tables?.import(moved)) !== false) return
+    }
   }
 
   /** A watch of the keys hears nothing of the raise, so this polls for it. Returns what stops that. */
@@ -111,10 +118,7 @@ export class RunLevel {
 }
 
 /** For a caller that only searches or moves runs, and so adds no job. */
-export async function withRunLevel<T>(
-  parts: { readonly store: Store; readonly world: World },
-  use: (level: RunLevel) => Promise<T>,
-): Promise<T> {
+export async function withRunLevel<T>(parts: LevelParts, use: (level: RunLevel) => Promise<T>): Promise<T> {
   const level = new RunLevel(parts, {} as KeyedJobs & TableJobs)
   return await endingWith(use(level), () => level.close())
 }

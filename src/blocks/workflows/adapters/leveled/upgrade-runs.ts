@@ -1,17 +1,30 @@
-import { prefixRange } from '../../../../core/base/bytes.ts'
+import { prefixRange, textFromByteString } from '../../../../core/base/bytes.ts'
+import { decorated } from '../../../../core/base/decorated.ts'
+import { objectFromBytes } from '../../../../core/base/json-bytes.ts'
 import { errorText } from '../../../../core/base/error-text.ts'
 import { putJson } from '../../../../core/block/key-operations.ts'
 import { AlthingError, asAlthingError } from '../../../../core/contracts/errors.ts'
 import { formatLevelKey } from '../../../../core/contracts/format-level.ts'
 import type { FormatStep } from '../../../../core/contracts/format-step.ts'
-import type { Store } from '../../../../core/contracts/store.ts'
+import type { KeyValue, Store } from '../../../../core/contracts/store.ts'
+import { inChunks } from '../../../../core/messages/in-chunks.ts'
+import type { StoredRecord } from '../keys/record-codes.ts'
 import { keys } from '../keys/run-keys.ts'
-import { deleteLeftovers } from '../keys/take-out.ts'
-import { type RunLevel, withRunLevel } from './run-level.ts'
-import { runFormatOf } from '../../storage/run-tables.ts'
+import { deleteLeftovers, takeOut } from '../keys/take-out.ts'
+import { withRunLevel } from './run-level.ts'
+import { type LevelParts, runFormatOf } from '../../storage/run-tables.ts'
 
-/** So many share one transaction, which holds the store's lock. */
+interface RunKey {
+  readonly key: string
+  readonly path: string
+}
+
+/** A batch is one transaction, which holds the store's lock. It has up to 32 runs, and about 2 MiB. */
 const runsAtOnce = 32
+const bytesPerRun = 64 * 1024
+const pageBytes = 96 * 1024
+const pagesAtOnce = 8
+const patienceMs = 300_000
 const maxNamed = 10
 /** These failures concern the store, and no single run. */
 const outages = ['unavailable', 'timeout', 'overloaded', 'closed', 'no-space', 'permission-denied']
@@ -25,10 +38,12 @@ export const runsToTables: FormatStep = {
     const format = await runFormatOf(parts.store)
     return (
       format && {
-        obstacle: () => format.obstacle(),
-        count: () => countRunsInKeys(parts.store),
+        obstacle: async () => (await format.obstacle()) ?? (await format.harm()),
+        rehearse: async () => (await format.rehearse()) === 'raised',
+        findDamage: () => findDamage(parts),
+        count: () => countRunsInKeys(forSlowLink(parts.store)),
         raise: async () => (await format.raise(false)) === 'raised',
-        move: (report) => withRunLevel(parts, (level) => moveAllRuns(parts.store, level, report)),
+        move: (report) => moveAllRuns(parts, report),
       }
     )
   },
@@ -44,39 +59,92 @@ export async function countRunsInKeys(store: Store): Promise<number> {
  * Call it once the level is raised. Any number of processes may do so, and one may stop at any point. If some runs cannot
  * move, it moves the others, and rejects with `corrupt`.
  */
-export async function moveAllRuns(
-  store: Store,
-  level: RunLevel,
-  report: (moved: number) => void,
-): Promise<void> {
-  if ((await level.look()) === undefined || !level.hasKeys) return
-  let moved = 0
-  for await (const page of runsInKeys(store)) {
-    const moves = await Promise.allSettled(page.map(({ path }) => level.move(path)))
-    for (const move of moves) if (move.status === 'rejected') failureOfRun(move.reason)
-    report((moved += moves.filter(({ status }) => status === 'fulfilled').length))
-  }
-  // One bad run may have failed a whole transaction, so each that is left gets its own.
-  const stuck: string[] = []
-  for await (const page of runsInKeys(store))
-    for (const { key, path } of page) {
-      const failure = await level.move(path).then(() => 'the tables refused it', failureOfRun)
-      if ((await store.range({ key, countOnly: true })).count > 0) stuck.push(`${key} (${failure})`)
-      else report(++moved)
+export function moveAllRuns(parts: LevelParts, report: (moved: number) => void): Promise<void> {
+  const store = forSlowLink(parts.store)
+  return withRunLevel({ ...parts, store, timeoutMs: patienceMs }, async (level) => {
+    if ((await level.look()) === undefined || !level.hasKeys) return
+    let moved = 0
+    const move = ({ path }: RunKey): Promise<void> => level.move(path)
+    await inBatches(store, move, (count) => report((moved += count)))
+    // One bad run may have failed a whole transaction, so each that is left gets its own.
+    const moveAlone = async (run: RunKey): Promise<void> => {
+      await move(run)
+      if ((await store.range({ key: run.key, countOnly: true })).count > 0)
+        throw new Error('the tables refused it')
     }
-  if (stuck.length > 0) throw stuckRuns(stuck)
-  await deleteLeftovers(store)
-  await store.txn({ then: [putJson(formatLevelKey, { level: runsToTables.level })] })
+    const stuck = await inBatches(store, moveAlone, (count) => report((moved += count)), 1)
+    if (stuck.length > 0) {
+      // Tables that 0.6 has created refuse the repair.
+      await (await runFormatOf(parts.store))?.prepare()
+      const details = { stuck: stuck.length }
+      throw new AlthingError('corrupt', `all workflow runs have moved, except: ${withAdvice(stuck)}`, {
+        details,
+      })
+    }
+    await deleteLeftovers(store)
+    await store.txn({ then: [putJson(formatLevelKey, { level: runsToTables.level })] })
+  })
 }
 
-async function* runsInKeys(store: Store): AsyncGenerator<{ key: string; path: string }[]> {
+/** Reads every run as a move would. */
+async function findDamage(parts: LevelParts): Promise<string | undefined> {
+  const store = forSlowLink(parts.store)
+  const damaged = await withRunLevel({ ...parts, store }, ({ keys }) =>
+    inBatches(
+      store,
+      ({ path }) => takeOut(store, keys, path),
+      () => {},
+    ),
+  )
+  return damaged.length === 0 ? undefined : `these workflow runs cannot move: ${withAdvice(damaged)}`
+}
+
+/** One run can take longer than the store's timeout, and its history longer than the server lets a statement run. */
+function forSlowLink(store: Store): Store {
+  return decorated(store, {
+    range: (request, options) => {
+      const isPages = request.key.startsWith(keys.history) && request.end !== undefined && !request.keysOnly
+      const paged = isPages && request.limit === undefined ? { ...request, limit: pagesAtOnce } : request
+      return store.range(paged, { ...options, timeoutMs: patienceMs })
+    },
+  })
+}
+
+/** Does `work` for each run in the keys. A batch that times out is repeated in smaller ones. Returns the runs that failed, with the reasons. */
+async function inBatches(
+  store: Store,
+  work: (run: RunKey) => Promise<unknown>,
+  report: (count: number) => void,
+  maxCount = runsAtOnce,
+): Promise<string[]> {
+  const failed: string[] = []
+  let limit = maxCount
   for (const prefix of [keys.open, keys.ended])
-    for (let { key, end } = prefixRange(prefix); ; ) {
-      const { kvs } = await store.range({ key, end, limit: runsAtOnce, keysOnly: true, skipCount: true })
-      if (kvs.length === 0) break
-      yield kvs.map((kv) => ({ key: kv.key, path: kv.key.slice(prefix.length) }))
-      key = `${kvs.at(-1)?.key}\0`
-    }
+    for (let { key, end } = prefixRange(prefix), more = true; more; )
+      try {
+        const page = await store.range({ key, end, limit, skipCount: true })
+        for (const kvs of inChunks(page.kvs, estimatedBytes, { bytesMax: limit * bytesPerRun })) {
+          const runs = kvs.map((kv) => ({ key: kv.key, path: kv.key.slice(prefix.length) }))
+          const failures = (await Promise.allSettled(runs.map(work))).flatMap((end, i) =>
+            end.status === 'rejected'
+              ? `${textFromByteString(kvs[i]?.key ?? '')} (${failureOfRun(end.reason)})`
+              : [],
+          )
+          failed.push(...failures)
+          if (failures.length < runs.length) report(runs.length - failures.length)
+          key = `${kvs.at(-1)?.key}\0`
+        }
+        more = page.more
+      } catch (error) {
+        if (limit === 1 || !['timeout', 'unavailable'].includes(asAlthingError(error).code)) throw error
+        limit = Math.ceil(limit / 4)
+      }
+  return failed
+}
+
+function estimatedBytes({ value }: KeyValue): number {
+  const { pages } = objectFromBytes<StoredRecord>(value) ?? {}
+  return value.length + (typeof pages === 'number' ? pages * pageBytes : 0)
 }
 
 /** Rethrows a failure of the store. */
@@ -85,11 +153,7 @@ function failureOfRun(error: unknown): string {
   return errorText(error)
 }
 
-function stuckRuns(stuck: readonly string[]): AlthingError {
-  const more = stuck.length > maxNamed ? `; and ${stuck.length - maxNamed} more` : ''
-  return new AlthingError(
-    'corrupt',
-    `all workflow runs have moved, except: ${stuck.slice(0, maxNamed).join('; ')}${more}. Repair each of these keys, or give up its run with \`althing del KEY\`. Then run \`althing upgrade\` again`,
-    { details: { stuck: stuck.length } },
-  )
+function withAdvice(runs: readonly string[]): string {
+  const more = runs.length > maxNamed ? `; and ${runs.length - maxNamed} more` : ''
+  return `${runs.slice(0, maxNamed).join('; ')}${more}. Repair each of these keys with \`althing put KEY VALUE\`, or give up its run with \`althing del KEY\`. Then run \`althing upgrade\` again`
 }

@@ -12,6 +12,8 @@ export interface SentCommit {
   readonly json: string
   /** Set if it carries keys: those of jobs that it compares, in hexadecimal. */
   readonly heldKeys?: readonly string[] | undefined
+  /** It moves a run, and so must not hold the store's lock while it waits for a table. */
+  readonly isImport?: true
 }
 
 /** A number is the queue's latest token, for a start without a job. An object is the store's refusal of the keys. */
@@ -28,6 +30,9 @@ type Notices = readonly [replies: CommitReply[], queues: string[], heard: [strin
 const requestsMax = 64
 /** A notice has room for 8,000 bytes. */
 const ticketsPerNotice = 400
+
+/** The server evaluates it before the call. A batch that fails this way is sent again. */
+const shortLockWaits = `set_config('lock_timeout', '200', true) is not null`
 
 /** The statements of one run store, with batches, deadlines and retries. */
 export class RunCalls {
@@ -111,7 +116,15 @@ export class RunCalls {
           const held =
             commits[0]?.heldKeys && JSON.stringify(commits.flatMap(({ heldKeys = [] }) => heldKeys))
           const json = `[${commits.map((each) => each.json).join(',')}]`
-          return this.#statement('commit_runs', [session.id, number, session.retired, held ?? null, json])
+          const call = this.#statement('commit_runs', [
+            session.id,
+            number,
+            session.retired,
+            held ?? null,
+            json,
+          ])
+          if (!commits.some(({ isImport }) => isImport)) return call
+          return { ...call, name: `${call.name}_moving`, text: `${call.text} where ${shortLockWaits}` }
         },
         repliesOf: ([row]) => {
           session.answered()

@@ -3,14 +3,24 @@ import { ifError, refusal } from '../../../../core/contracts/errors.ts'
 import { prefixRange } from '../../../../core/base/bytes.ts'
 import { operatorPrefixes } from '../../../../core/contracts/format-level.ts'
 import type { PostgresAccess } from '../../../../engines/postgres/open-postgres-store.ts'
+import { pendingCreation } from '../../../../engines/postgres/migrate.ts'
+import type { Place } from '../../../../engines/postgres/place.ts'
 import { hasSharedSyncs } from '../../../../engines/postgres/sql/shared-syncs.ts'
 import { homeKey } from '../../../queues/adapters/postgres/job-home.ts'
+import { jobSchema } from '../../../queues/adapters/postgres/job-schema.ts'
 import type { RaiseOutcome, RunFormat } from '../../storage/run-tables.ts'
+import { raiseBesideWriters } from './raise-beside-writers.ts'
 import { RunCalls } from './run-calls.ts'
 import { runSchema } from './run-schema.ts'
 import { TableContents } from './table-contents.ts'
 import { TableRunStore } from './table-run-store.ts'
 import { openPostgresJobs } from '../../../queues/adapters/postgres/postgres-jobs.ts'
+
+/** Those that cover the whole database or schema, while the tables of workflows are missing. */
+const publicationsOfNewTables = ({ name, schema }: Place): string => `(
+  select string_agg(p.pubname::text, ', ' order by p.pubname) from pg_publication p join pg_publication_tables t using (pubname)
+  where t.schemaname = '${name}' and t.tablename = 'keys' and to_regclass('${schema}.${runSchema.table}') is null
+    and not exists (select from pg_publication_rel where prpubid = p.oid and prrelid = to_regclass('${schema}.keys')))`
 
 export function runFormat(access: PostgresAccess): RunFormat & { beginIfNew(): Promise<void> } {
   const { schema } = access.place
@@ -37,7 +47,21 @@ export function runFormat(access: PostgresAccess): RunFormat & { beginIfNew(): P
     const problem = await obstacle()
     if (problem !== undefined) throw refusal('incompatible-peer', problem)
     await prepare()
-    return (await select(`${schema}.raise_format_level($1)`, [onlyIfNew])) as RaiseOutcome
+    if (!onlyIfNew) return await raiseBesideWriters(access)
+    return (await select(`${schema}.raise_format_level($1)`, [true])) as RaiseOutcome
+  }
+  const rehearse = (): Promise<RaiseOutcome> =>
+    raiseBesideWriters(access, async (client) => {
+      const jobs = await pendingCreation(client, access.place, jobSchema)
+      return jobs + (await pendingCreation(client, access.place, runSchema))
+    })
+  const harm = async (): Promise<string | undefined> => {
+    const names = await select(publicationsOfNewTables(access.place))
+    if (typeof names !== 'string') return undefined
+    return (
+      `new tables would join the publication ${names}, and stop each subscriber that lacks them. Create them first with ` +
+      "`migratePostgres({ ...world, compatibility: '0.7' }, { url })`, and copy their definitions to the subscribers"
+    )
   }
   const beginIfNew = async (): Promise<void> => {
     const skipped = operatorPrefixes.map(prefixRange)
@@ -48,9 +72,10 @@ export function runFormat(access: PostgresAccess): RunFormat & { beginIfNew(): P
     await raise(true)
   }
   return {
-    ...{ obstacle, prepare, raise },
+    ...{ obstacle, harm, prepare, raise, rehearse },
     contents: () => new TableContents(access),
-    open: ({ store, world }, jobs) => new TableRunStore({ ...access, store, world }, jobs),
+    open: ({ store, world, timeoutMs = access.timeoutMs }, jobs) =>
+      new TableRunStore({ ...access, store, world, timeoutMs }, jobs),
     // A role that may not create the tables works on keys, and `doctor` suggests the upgrade.
     beginIfNew: () => beginIfNew().catch(ifError('permission-denied')).catch(ifError('incompatible-peer')),
   }

@@ -1,8 +1,8 @@
 import { functions, type MigrationSeries } from '../../../../engines/postgres/migration-sql.ts'
-import { hasRelation } from '../../../../engines/postgres/sql/catalog.ts'
+import { hasFunction, hasRelation } from '../../../../engines/postgres/sql/catalog.ts'
 import { jobView } from '../../../queues/adapters/postgres/sql/job-view.ts'
 import { committing } from './sql/committing.ts'
-import { raising } from './sql/raising.ts'
+import { raising, refusingOlderWrites, repairMark } from './sql/raising.ts'
 import { reading } from './sql/reading.ts'
 import { tables } from './sql/tables.ts'
 import { views } from './sql/views.ts'
@@ -21,6 +21,11 @@ export const runSchema: MigrationSeries = {
       isApplied: hasRelation(place.schema, 'queue_jobs'),
       sql: jobView(place.schema),
       isPublic: true,
+    },
+    {
+      name: 'repairs during an upgrade',
+      isApplied: hasFunction(place.schema, 'refuse_older_release', `strpos(prosrc, '${repairMark}') > 0`),
+      sql: refusingOlderWrites(place),
     },
   ],
 }

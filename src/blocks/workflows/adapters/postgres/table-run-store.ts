@@ -220,9 +220,8 @@ export class TableRunStore implements RunTables {
 
   async import(moved: MovedRun): Promise<boolean> {
     const commit = new TableCommit(this.#parts, {}).withKeys(moved.compare, moved.then)
-    return await this.#send(
-      commit.import({ ...moved, untilMs: moved.untilMs && storable(moved.untilMs) }).sent(),
-    )
+    const sent = commit.import({ ...moved, untilMs: moved.untilMs && storable(moved.untilMs) }).sent()
+    return await this.#send({ ...sent, isImport: true })
   }
 
   transaction(setting: DateSetting): StoreChanges {

@@ -33,12 +33,17 @@ const isOlderWorker = (
 
 const refusal = `this store keeps its workflows in tables (format level ${newestFormatLevel}): use Althing 0.6 or later`
 
-/** `raise_format_level` answers `raised`, `used` if the store had to be new, or `older-workers`. */
-export const raising = (place: Place): string => `
+/** Only in the text of a function that lets repairs through. */
+export const repairMark = 'may be repaired'
+
+export const refusingOlderWrites = (place: Place): string => `
 create function refuse_older_release() returns trigger language plpgsql as $$
 begin
   -- Deleting a wide range of keys must not lower the level.
   if tg_op = 'DELETE' then return null; end if;
+  -- A run that has not moved yet ${repairMark}. Whoever moves it compares this key.
+  if (${startsWith('new.key', keys.open)} or ${startsWith('new.key', keys.ended)})
+    and exists (select from ${place.schema}.keys where key = new.key) then return new; end if;
   -- A migration into this store writes runs as keys, and moves them at its cut-over.
   if ${isOlderWorker('new')} or (${runKeys.map((prefix) => startsWith('new.key', prefix)).join(' or ')}) and not exists (
     select from ${place.schema}.keys where key = ${bytes(migrationKey)} and position('"role":"target"' in value) > 0
@@ -46,7 +51,10 @@ begin
     raise insufficient_privilege using message = '${refusal}';
   end if;
   return new;
-end $$;
+end $$;`
+
+/** `raise_format_level` answers `raised`, `used` if the store had to be new, or `older-workers`. */
+export const raising = (place: Place): string => `${refusingOlderWrites(place)}
 
 -- An application's role may begin a new store on tables, although only their owner can add a trigger.
 create function raise_format_level(p_only_if_new boolean) returns text language plpgsql ${asOwner} as $raise$
