@@ -171,6 +171,22 @@ test('an operator changes and resets rate limits', { tags: 'long' }, async () =>
   expect(browser.errors).toEqual([])
 })
 
+test("an operator sees a budget's use, waiters and keys", { tags: 'long' }, async () => {
+  const { althing, page, site } = await visit('budgets')
+  const budget = althing.resilience.budget('model', { tokens: 1_000, every: '1d' })
+  await budget.run({ tokens: 900, key: '<b>ada</b>' }, () => {})
+  const waiter = budget.run({ tokens: 500, key: 'bob' }, () => 'ran')
+  await page.goto(`${site}#/resilience`)
+  await part('budget-keys').locator('tr', { hasText: '<b>ada</b>' }).getByText('900').waitFor()
+  await part('budgets').locator('td[data-head="Waiting"]', { hasText: '1' }).waitFor()
+  await part('rate-limits').locator('tr', { hasText: 'model' }).getByRole('button', { name: 'Reset' }).click()
+  await page.getByRole('textbox', { name: 'Your name' }).fill('Bo')
+  await confirm()
+  expect(await waiter).toBe('ran')
+  await expectToFitPhone()
+  expect(browser.errors).toEqual([])
+})
+
 test('dead letters and a cron run are replayed after a preview', { tags: 'long' }, async () => {
   const { althing, page, site } = await visit('replays')
   let isDown = true

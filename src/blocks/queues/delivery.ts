@@ -1,3 +1,4 @@
+import { type WorkWait, workWait } from '../../core/admission/work-wait.ts'
 import { dialectOf } from '../../core/contracts/values.ts'
 import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
@@ -103,6 +104,8 @@ export interface ActiveJob<Payload = unknown> extends Delivery<Payload> {
 
 const twoEnds = 'a job cannot use both complete and atEnd: make those writes in the SQL transaction'
 
+export type WaitOf = (claim: Claim, delivery: ActiveDelivery<unknown>) => WorkWait | undefined
+
 /** One delivery on its way through the handler. Its functions are bound, since handlers take them out: `({ data, progress }) => ...`. */
 export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
   readonly id: string
@@ -123,22 +126,28 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
   readonly #settings: QueueSettings
   readonly #link: QueueLink
   readonly #claim: Claim
+  readonly #waitOf: WaitOf | undefined
   /** Made on demand: most handlers do not ask. */
   #end: Deferred<void> | undefined
   #isStored = false
   /** A report that waits for its turn. Later ones replace its value. */
   #report: { value: unknown; stored?: Promise<unknown> } | undefined
 
-  constructor(link: QueueLink, claim: Claim, settings: QueueSettings) {
+  constructor(link: QueueLink, claim: Claim, settings: QueueSettings, waitOf?: WaitOf) {
     const { id, body, fence } = claim.job
     this.#link = link
     this.#claim = claim
+    this.#waitOf = waitOf
     this.#settings = settings
     this.id = id.includes('%') ? nameOfSegment(id) : id
     this.data = valueIn(dataTextIn(body)) as Payload
     this.attempt = attemptsOf(claim.job)
     this.header = headerIn(body)
     this.fence = fence
+  }
+
+  [workWait](): WorkWait | undefined {
+    return this.#waitOf?.(this.#claim, this)
   }
 
   /** For blocks that end a delivery themselves. */

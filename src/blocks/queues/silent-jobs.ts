@@ -19,7 +19,7 @@ export class SilentJobs {
     over.addEventListener('abort', () => this.look(new Set()), { once: true })
   }
 
-  look(running: ReadonlySet<Claim>): void {
+  look(running: ReadonlySet<Claim>, isWaiting?: (claim: Claim) => boolean): void {
     const nowMs = this.#link.world.clock.monotonicMs()
     for (const [claim, report] of this.#reports)
       if (!running.has(claim) || claim.silentSinceMs === undefined) {
@@ -27,6 +27,7 @@ export class SilentJobs {
         this.#reports.delete(claim)
       }
     for (const claim of running) {
+      if (isWaiting?.(claim) === true) continue
       const forMs = nowMs - (claim.silentSinceMs ??= nowMs)
       if (forMs >= stuckAfterMs && this.#reports.size < maxReports && !this.#reports.has(claim))
         this.#report(claim, forMs)

@@ -24,7 +24,7 @@ export const resilience = {
   },
   data: { resilience: () => resilienceInventory, calls: () => ({ keys: [] }) },
   operations: { resilience: () => import('./resilience-operations.ts') },
-  workloads: { resilience: () => import('./sim/resilience.ts') },
+  workloads: { resilience: () => import('./sim/resilience.ts'), budgets: () => import('./sim/budgets.ts') },
   metrics: {
     resilience: (): ServerModule => import('./server/policy-metrics.ts'),
     admission: (): ServerModule => import('./server/admission-metrics.ts'),

@@ -8,6 +8,15 @@ export type { CallContext, Work } from './attempt.ts'
 export type { Allowance, CallLimit, Reservation } from './call-limit.ts'
 export { type CallScope, currentScope, withinScope } from '../../core/block/call-scope.ts'
 export type { BreakerRules, BreakerState } from './circuit-breaker.ts'
+export type { Budget } from './budgets/budget.ts'
+export type {
+  BudgetCall,
+  BudgetCaller,
+  BudgetCallOptions,
+  BudgetRules,
+  QuotaRules,
+} from './budgets/budget-options.ts'
+export type { BudgetUsage, KeyUsage } from './budgets/budget-usage.ts'
 export type { BulkheadRules } from './bulkhead.ts'
 export type { PolicyRules } from './policy-rules.ts'
 export type { PolicyOptions, PolicyView, RunOptions } from './policy.ts'

@@ -6,6 +6,7 @@ export const resilienceInventory: BlockData = {
   keys: [
     { prefix: '/althing/resilience/', lifetime: 'process' },
     { prefix: '/althing/resilience/limits/', lifetime: 'expiring', decode: recordIn },
+    { prefix: '/althing/resilience/budgets/', lifetime: 'expiring', decode: recordIn },
     { prefix: '/althing/resilience/breakers/*/decision', lifetime: 'expiring', decode: recordIn },
   ],
 }

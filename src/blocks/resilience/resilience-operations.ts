@@ -5,6 +5,7 @@ import { textLines } from '../../core/base/text-lines.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { type Describes, type Desk, operationsOn } from '../../core/block/operation.ts'
 import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
+import type { BudgetUsage } from './budgets/budget-usage.ts'
 import { type Forced, orderMsMax } from './operator-orders.ts'
 import {
   PolicyOverview,
@@ -68,6 +69,18 @@ const commandDefaults = { by: 'althing resilience' } as const
 const warning = z.string().optional().describe('set if no running process has the name')
 const done = z.object({ name: z.string(), warning })
 const rate = z.object({ calls: whole, every: z.union([z.string(), z.number()]) })
+
+const budgetUsage = z.object({
+  name: z.string(),
+  limit: z.object({ tokens: whole, requests: whole.optional(), everyMs: z.number() }),
+  tokens: whole.describe('tokens used in the last period'),
+  requests: whole.describe('calls begun in the last period'),
+  throttled: whole.describe('calls that the provider throttled in the last period'),
+  waiting: whole.describe('calls that wait now'),
+  keys: z
+    .array(z.object({ key: z.string(), tokens: whole, waiting: whole }))
+    .describe('the 20 keys that used most'),
+}) satisfies Describes<BudgetUsage>
 
 class ResilienceDesk {
   readonly overview: PolicyOverview
@@ -176,6 +189,28 @@ export const operations = {
           isShared ? 'yes' : 'no',
           instances,
           refused,
+        ]),
+      ]),
+  }),
+  budgets: read({
+    http: 'GET /resilience/budgets',
+    summary: 'show the use of each budget in its last period, its waiters and its largest keys',
+    answer: z.array(budgetUsage),
+    run: (desk, _, call) => desk.overview.budgets(call),
+    show: (budgets) =>
+      formatTable([
+        ['NAME', 'BUDGET', 'TOKENS', 'REQUESTS', 'THROTTLED', 'WAITING', 'LARGEST KEYS'],
+        ...budgets.map(({ name, limit, tokens, requests, throttled, waiting, keys }) => [
+          name,
+          rateText({ calls: limit.tokens, every: limit.everyMs }),
+          tokens,
+          requests,
+          throttled,
+          waiting,
+          keys
+            .slice(0, 3)
+            .map((each) => `${each.key || '(none)'}: ${each.tokens}`)
+            .join(', ') || '-',
         ]),
       ]),
   }),

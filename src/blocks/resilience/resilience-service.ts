@@ -24,7 +24,7 @@ import type { PolicyRules, Sharing } from './policy-rules.ts'
 import { CallLimit } from './call-limit.ts'
 import { type CreateSharedLimit, type LimitRules, parseLimit } from './rate-limit.ts'
 import { Policy, type PolicyOptions, type PolicyView } from './policy.ts'
-import { reportsPrefix, type LimitStatus, limitStatus } from './cluster/policy-report.ts'
+import { budgetReports, reportsPrefix, type LimitStatus, limitStatus } from './cluster/policy-report.ts'
 import { LoneFault, type ReportedRegistration } from './cluster/lone-fault.ts'
 import { PolicyWatch } from './cluster/policy-watch.ts'
 import { type BreakerChange, SharedBreaker } from './cluster/shared-breaker.ts'
@@ -34,6 +34,9 @@ import { keeps } from '../../core/contracts/compatibility.ts'
 import { bucketKey } from './cluster/limit-buckets.ts'
 import { LimitCensus } from './cluster/limit-census.ts'
 import { ManagedLimit } from './managed-limit.ts'
+import { Budget } from './budgets/budget.ts'
+import { type BudgetRules, checkedRules } from './budgets/budget-options.ts'
+import { SharedBudget } from './budgets/shared-budget.ts'
 
 /** The guarantees that this block requires from the storage engine. */
 export const resilienceRequirements: Requirements = { recipe: 'resilience', needs: [] }
@@ -86,6 +89,7 @@ export class ResilienceService extends Service {
   readonly #policies = new Map<string, Opened>()
   readonly #breakers = new Map<string, SharedBreaker>()
   readonly #limits = new Map<string, ManagedLimit>()
+  readonly #budgets = new Map<string, SharedBudget>()
   readonly #reportsLimiters = !keeps(this.world, 'local-limits')
   #orders: Values = {}
   #resetAtMs = this.world.clock.wallMs()
@@ -172,6 +176,43 @@ export class ResilienceService extends Service {
       if (isNew) this.#manage()
     }
     return new CallLimit(world, limit)
+  }
+
+  /**
+   * Opens a budget: a provider's tokens and requests for each period, shared by all processes that use this name.
+   * Calls beyond it wait by priority, and keys take turns. Pass it to `althing/ai`, or call its `run`.
+   * @throws `invalid-argument` if a rule is invalid, or `conflict` if this process has the name with other rules.
+   *
+   * @example
+   * ```ts
+   * const budget = althing.resilience.budget('model', { tokens: 90_000, requests: 500, every: '1m' })
+   * await budget.run({ tokens: 4_000, key: 'ada' }, (call) => call.used(1_250))
+   * ```
+   */
+  budget(name: string, given: BudgetRules): Budget {
+    this.assertOpen()
+    const rules = checkedRules(given)
+    const known = this.#budgets.get(checkedName('name', name))
+    if (known !== undefined && JSON.stringify(known.rules) === JSON.stringify(rules)) return new Budget(known)
+    if (known !== undefined || this.#limits.has(name))
+      throw refusal(
+        'conflict',
+        `this process already has a budget or rate limit named "${name}", with other rules`,
+      )
+    const { store, world, closing } = this
+    const share = this.#createLimit(name)
+    const inCode = { calls: rules.tokens, every: given.every ?? '1m', shared: true }
+    const limit = new ManagedLimit({ world, name, inCode, share, orders: () => this.#orders })
+    const reports = () => budgetReports(store)
+    const budget = new SharedBudget(
+      { store, world, closing, name, leases: this.#leases, limit, share, reports },
+      rules,
+    )
+    this.#budgets.set(name, budget)
+    this.#limits.set(name, limit)
+    this.held.set(budget, () => budget.link.close())
+    this.#manage()
+    return new Budget(budget)
   }
 
   /** The state and counters of each policy in this process. */
@@ -266,6 +307,7 @@ export class ResilienceService extends Service {
       program: this.#program,
       policies: [...this.#policies.values()].map(({ watch, limit }) => watch.look(limit)),
       limits: this.#limitStatuses(),
+      budgets: this.#budgets.size > 0 ? Array.from(this.#budgets.values(), (each) => each.report) : undefined,
     })
     const what = 'the statistics of resilience policies'
     const reporter = new ProcessReporter({ store, world, keeper, prefix: reportsPrefix, what, report })
@@ -290,6 +332,7 @@ export class ResilienceService extends Service {
       if (policy !== undefined) Policy.limitOf(policy)?.forget(key)
       this.#resetAtMs = atMs
     }
+    for (const { link } of this.#budgets.values()) link.refresh()
     const wallMs = this.world.clock.wallMs()
     const ends: number[] = []
     for (const [name, opened] of this.#policies) {

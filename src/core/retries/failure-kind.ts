@@ -19,7 +19,7 @@ const maxWrappers = 4
 export function failureKind(failure: unknown, depth = 0): FailureKind {
   if (isAlthingError(failure, 'failed') && depth < maxWrappers)
     return failureKind(causeOf(failure), depth + 1)
-  if (isAlthingError(failure) && failure.details?.['by'] === 'quota') return 'quota'
+  if (isAlthingError(failure) && failure.details?.['quota'] !== undefined) return 'quota'
   const { action, lacks, status = 0, isOutage, isThrottled } = judgeFailure(failure)
   if (action === 'repair') return lacks ?? 'credentials'
   if (action === 'fail') return 'refused'

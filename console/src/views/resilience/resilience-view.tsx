@@ -4,6 +4,7 @@ import type { PolicySummary } from '../../api/types.ts'
 import { usePolled } from '../../live/polled.ts'
 import { Empty } from '../../parts/panel.tsx'
 import { PartProblem } from '../../parts/part-problem.tsx'
+import { Budgets } from './budgets.tsx'
 import { type Order, OrderDialog } from './order-dialog.tsx'
 import { PolicyPanel } from './policy-panel.tsx'
 import { RateLimits } from './rate-limits.tsx'
@@ -44,6 +45,7 @@ export function ResilienceView() {
           <PolicyPanel key={policy.name} policy={policy} onOrder={setOrder} />
         ))
       )}
+      <Budgets />
       <RateLimits />
       {order === undefined ? null : (
         <OrderDialog order={order} onClose={() => setOrder(undefined)} onDone={refresh} />

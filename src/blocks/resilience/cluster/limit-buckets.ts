@@ -11,6 +11,11 @@ export function bucketKey(store: Store, name: string, key: string | undefined): 
   return key === undefined ? place : `${place}/${keySegment('key', key)}`
 }
 
+/** Where the store keeps the bucket of a budget. Its keys' quotas are the buckets of a limit of the same name. */
+export function budgetKey(name: string): string {
+  return `/althing/resilience/budgets/${keySegment('name', name)}`
+}
+
 /** The middleware's key for a client. Ids are hashed: they may be long, or secrets such as the keys of an API. */
 export function clientKey(id: string): string {
   return `id ${createHash('sha256').update(id).digest('base64url')}`
@@ -25,6 +30,7 @@ export async function deleteBuckets(
 ): Promise<void> {
   const place = bucketKey(store, name, key)
   const { plainKeys } = store
+  if (key === undefined) await store.txn({ then: [deleteKey(budgetKey(name))] }, call)
   if (plainKeys === undefined) {
     await store.txn({ then: [deleteKey(place), { op: 'delete', ...prefixRange(`${place}/`) }] }, call)
     return

@@ -20,7 +20,9 @@ import {
 } from '../operator-orders.ts'
 import { parseRules } from '../policy-rules.ts'
 import type { policySummary, state as stateSchema } from '../resilience-operations.ts'
+import { type BudgetUsage, totalUsage } from '../budgets/budget-usage.ts'
 import {
+  budgetReports,
   policyReportIn,
   type PolicyStatus,
   reportsPrefix,
@@ -135,6 +137,12 @@ export class PolicyOverview {
         isChanged: 'limit' in ordersFor(name, values, 0).changes,
       }))
       .sort((a, b) => (a.name < b.name ? -1 : 1))
+  }
+
+  /** The budgets of the running processes, by name. */
+  async budgets(options: CallOptions = {}): Promise<BudgetUsage[]> {
+    const byName = grouped(await budgetReports(this.#store, options), ({ name }) => name)
+    return Array.from(byName.values(), totalUsage).sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
   /** Forgets the usage of one key of a rate limit, or of all. Rejects with `not-found` for an unknown limit. */

@@ -1,6 +1,9 @@
+import { prefixRange } from '../../../core/base/bytes.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
-import type { KeyValue } from '../../../core/contracts/store.ts'
+import type { CallOptions, KeyValue, Store } from '../../../core/contracts/store.ts'
+import { readWholeRange } from '../../../core/block/range-pages.ts'
+import type { BudgetReport } from '../budgets/budget-usage.ts'
 import type { PolicyView } from '../policy.ts'
 import type { Refuser } from '../policy-call.ts'
 import type { BreakerChange } from './shared-breaker.ts'
@@ -25,6 +28,7 @@ export interface PolicyReport {
   readonly policies: readonly PolicyStatus[]
   /** Absent before release 0.5. */
   readonly limits?: readonly LimitStatus[]
+  readonly budgets?: readonly BudgetReport[] | undefined
 }
 
 interface LimitRate {
@@ -47,6 +51,12 @@ export function limitStatus(
 ): Omit<LimitStatus, 'name' | 'kind' | 'refused'> {
   const rateOf = ({ calls, every = '1s' }: LimitRules): LimitRate => ({ calls, every })
   return { ...rateOf(rules), isShared: rules.shared === true, inCode: inCode && rateOf(inCode) }
+}
+
+/** One for each budget of each running process. */
+export async function budgetReports(store: Store, options: CallOptions = {}): Promise<BudgetReport[]> {
+  const { kvs } = await readWholeRange(store, prefixRange(reportsPrefix), options)
+  return kvs.flatMap((kv) => policyReportIn(kv)?.budgets ?? [])
 }
 
 /** `undefined` for an entry of another form. */

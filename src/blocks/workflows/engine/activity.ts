@@ -1,3 +1,4 @@
+import { type WithWorkWait, workWait } from '../../../core/admission/work-wait.ts'
 import { type BackoffRange, backoffMs } from '../../../core/base/backoff.ts'
 import { AlthingError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import {
@@ -21,6 +22,7 @@ import { storedError } from '../../../core/retries/stored-error.ts'
 import { refusalIn, refusalWait } from '../../../core/retries/refusal-wait.ts'
 import { firstFailureHint, patientRetries } from '../../../core/retries/retry-policy.ts'
 import { traceWorkflow } from '../commits/workflow-trace.ts'
+import { stepWait } from './step-wait.ts'
 import { originOf } from './step-tags.ts'
 import { asAttempt } from '../../../core/retries/work-attempt.ts'
 import { judgeFailure, unlessFailedResponse, wishFor } from '../../../core/retries/judge-failure.ts'
@@ -274,7 +276,7 @@ export class Activity {
     }
   }
 
-  #contextOf(attempt: Attempt): RunningStep & WithStepOrigin & WithStepLife {
+  #contextOf(attempt: Attempt): RunningStep & WithStepOrigin & WithStepLife & WithWorkWait {
     const [execution, step, work] = [this.#execution, this.#step, this.#work]
     const { record, journal, lifecycle } = execution
     return {
@@ -283,6 +285,7 @@ export class Activity {
       token: journal.job.fence.token,
       progress: valueIn(work.progress),
       [stepOrigin]: () => originOf(record, step),
+      [workWait]: () => stepWait(execution, attempt, this.#options.attempts),
       [stepLife]: () => ({
         timers: execution.world.timers,
         hearsCancel: execution.abortsOnCancel,

@@ -32,10 +32,14 @@ export class Attempt {
   readonly #alarms = new Map<Alarm, Timer>()
   #hasUnsavedBeat = false
   #sparedUntilMs = -Infinity
+  /** The time that the attempt had left when its timeouts last began to run. */
+  #clock: { readonly leftMs: number; readonly sinceMs: number }
+  #stops = 0
 
   constructor(world: World, limits: AttemptLimits) {
     this.#world = world
     this.#limits = limits
+    this.#clock = { leftMs: limits.timeoutMs, sinceMs: world.clock.monotonicMs() }
     this.#expect('answer', limits.timeoutMs)
     this.#expect('heartbeat', limits.heartbeatMs)
   }
@@ -68,7 +72,23 @@ export class Attempt {
   }
 
   touch(): void {
-    this.#expect('heartbeat', this.#limits.heartbeatMs)
+    if (this.#stops === 0) this.#expect('heartbeat', this.#limits.heartbeatMs)
+  }
+
+  /** Returns what lets them run on. Call that once. */
+  stopTimeouts(): () => void {
+    const { clock } = this.#world
+    if (this.#stops++ === 0) {
+      const { leftMs, sinceMs } = this.#clock
+      this.#clock = { leftMs: Math.max(0, leftMs - (clock.monotonicMs() - sinceMs)), sinceMs }
+      for (const what of ['answer', 'heartbeat'] as const) this.#expect(what)
+    }
+    return () => {
+      if (--this.#stops > 0) return
+      this.#clock = { ...this.#clock, sinceMs: clock.monotonicMs() }
+      this.#expect('answer', this.#limits.timeoutMs, this.#clock.leftMs)
+      this.touch()
+    }
   }
 
   /** Saves the first heartbeat at once, and then at most one each second. */
@@ -112,10 +132,10 @@ export class Attempt {
     else this.#outcome.reject(this.#failure.reason)
   }
 
-  #expect(what: 'answer' | 'heartbeat', ms = Infinity): void {
+  #expect(what: 'answer' | 'heartbeat', ms = Infinity, leftMs = ms): void {
     this.#alarms.get(what)?.cancel()
     this.#alarms.delete(what)
-    this.after(what, ms, () =>
+    this.after(what, leftMs, () =>
       this.end(
         new AlthingError('timeout', `no ${what} within ${formatDurationMs(ms)}`, { retryable: false }),
       ),

@@ -20,18 +20,20 @@ export function shareKeyOf({ turn, parent }: RunRecord, takesTurns = false): str
 export class KeyShares {
   /** The worker's tasks in progress. */
   running = 0
+  /** Those of them that wait for a budget. */
+  lent = 0
   readonly #parts: RunParts
-  readonly #concurrency: number
+  readonly concurrency: number
   readonly #tasks = new Map<string, number>()
   #sinceMs = -Infinity
 
   constructor(parts: RunParts, concurrency: number) {
     this.#parts = parts
-    this.#concurrency = concurrency
+    this.concurrency = concurrency
   }
 
   get isFull(): boolean {
-    return this.running >= this.#concurrency
+    return this.running - this.lent >= this.concurrency
   }
 
   /** True: a later job has taken this one's place. That happens once to a task. */
@@ -45,8 +47,8 @@ export class KeyShares {
     }
     const tasks = (this.#tasks.get(key) ?? 0) + 1
     this.#tasks.set(key, tasks)
-    if (tasks <= this.#concurrency || 2 * this.running <= this.#concurrency) return false
-    const priority = Math.max(-priorityMax, own - Math.ceil(Math.log2(tasks / this.#concurrency)))
+    if (tasks <= this.concurrency || 2 * (this.running - this.lent) <= this.concurrency) return false
+    const priority = Math.max(-priorityMax, own - Math.ceil(Math.log2(tasks / this.concurrency)))
     return await runs.commit({ wake: { queue, path: job.data, id: prefix + job.id, priority } })
   }
 }

@@ -1,4 +1,5 @@
 // A job only says "look at this run", and the worker's answer to it is a workflow task.
+import { LentSlots } from '../../../core/admission/work-wait.ts'
 import { housekeepingTimers } from '../../../core/block/skipped-time.ts'
 import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import { dryStart } from '../../../core/block/dry-start.ts'
@@ -76,6 +77,7 @@ export class RunDriver {
   readonly parts: RunParts
   /** By queue. */
   readonly #definitions = new Map<string, WorkflowDefinition>()
+  readonly #slots = new Map<string, LentSlots>()
   /** By path. */
   readonly #fresh = new Map<string, Fresh>()
   readonly #shares = new WeakMap<WorkflowDefinition, KeyShares>()
@@ -106,6 +108,14 @@ export class RunDriver {
       if (value !== undefined && typeof value !== 'boolean')
         throw invalidArgument(field, value, 'true or false')
     const { exclude: uncounted, ...limits } = perKey ?? {}
+    const shares = new KeyShares(this.parts, concurrency)
+    const lent: LentSlots = new LentSlots(
+      () => shares,
+      () => {
+        shares.lent = lent.count
+        if (this.#slots.get(queue) === lent) this.#lend(queue, lent.count)
+      },
+    )
     const definition = {
       body,
       isChecked,
@@ -120,7 +130,6 @@ export class RunDriver {
       parkAfter: wholeNumber('parkAfter', parkAfter, 1, Number.MAX_SAFE_INTEGER),
       retriesParked: options.parkAfter === undefined,
     }
-    const shares = new KeyShares(this.parts, concurrency)
     this.#shares.set(definition, shares)
     const handle = async (job: RunJob): Promise<void> => {
       // The workflow `a/b` shares its queue with the step `b` of the choreography `a`.
@@ -129,6 +138,7 @@ export class RunDriver {
           `the job belongs to another ${runWord(this.parts.world)} whose name maps to the same queue, so this worker cannot run it`,
         )
       const fresh = this.#fresh.get(job.data)
+      job.slots = lent
       shares.running += 1
       try {
         if (fresh?.job !== job.id || fresh.hasBegun === true || job.attempt > 1)
@@ -136,6 +146,7 @@ export class RunDriver {
         else await this.#begin(job, fresh, definition)
       } finally {
         shares.running -= 1
+        lent.admit()
       }
     }
     const { parts } = this
@@ -143,12 +154,22 @@ export class RunDriver {
     parts.jobs.takeTurns?.(parts, queue, perKey && { concurrency, perKey: limits })
     this.#definitions.set(queue, definition)
     if (isChecked) dryStart()?.defined(name, dryReplayOf(parts.world, definition))
+    this.#slots.set(queue, lent)
+    this.#lend(queue, 0)
     return async () => {
       if (this.#definitions.get(queue) !== definition) return
       this.#definitions.delete(queue)
+      this.#slots.delete(queue)
       parts.jobs.takeTurns?.(parts, queue, undefined)
-      await Promise.all([parts.jobs.stop?.(queue), parts.ownTasks?.drain(queue)])
+      const stopped = Promise.all([parts.jobs.stop?.(queue), parts.ownTasks?.drain(queue)])
+      lent.drain()
+      await stopped
     }
+  }
+
+  #lend(queue: string, count: number): void {
+    this.parts.jobs.lend?.(queue, count)
+    this.parts.ownTasks?.lend?.(queue, count)
   }
 
   #work(queue: string, concurrency: number, task: Handler<RunJob>): void {
@@ -213,7 +234,9 @@ export class RunDriver {
   }
 
   drain(): Promise<void> {
-    return this.parts.jobs.drain(this.parts.ownTasks?.drain())
+    const drained = this.parts.jobs.drain(this.parts.ownTasks?.drain())
+    for (const slots of this.#slots.values()) slots.drain()
+    return drained
   }
 
   [drainWithin](budget: ShutdownBudget): Promise<void> {

@@ -23,6 +23,7 @@ export class KeyTurns {
   readonly #worker: JobWorker<string>
   /** Runs that count for their key, but no longer towards this process's `concurrency`. */
   #waiting = 0
+  #lent = 0
 
   constructor(parts: TurnParts, queues: QueueService, queue: string, limits: TurnLimits) {
     const { world } = parts
@@ -44,6 +45,11 @@ export class KeyTurns {
     return this.#worker[interrupt]()
   }
 
+  lend(count: number): void {
+    this.#lent = count
+    void this.#countWaiting(0)
+  }
+
   async #holdTurn(job: RunJob): Promise<void> {
     const { runs, world } = this.#parts
     const record = await this.#until(job, () => true)
@@ -63,7 +69,9 @@ export class KeyTurns {
 
   #countWaiting(change: number): Promise<void> {
     this.#waiting += change
-    return this.#worker.setConcurrency(Math.min(maxHandlers, this.#limits.concurrency + this.#waiting))
+    return this.#worker.setConcurrency(
+      Math.min(maxHandlers, this.#limits.concurrency + this.#waiting + this.#lent),
+    )
   }
 
   /** The run's record once it is as wanted, or `undefined` once the run has ended. */

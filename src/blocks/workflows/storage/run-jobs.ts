@@ -1,4 +1,5 @@
 // A job only says "look at this run". The queue gives out one job of a run at a time, and again if its process dies.
+import type { LentSlots } from '../../../core/admission/work-wait.ts'
 import type { ProcessRecord } from '../../../core/base/version.ts'
 import { digestOf } from '../../../core/block/digest.ts'
 import type { Shortcut } from '../../../core/block/owned-work.ts'
@@ -36,6 +37,8 @@ export interface RunJob {
    * higher `attempt`, so that the failure is counted.
    */
   mustCount?: boolean
+  /** Those of the worker that runs it. */
+  slots?: LentSlots
 }
 
 /** The data of a job that starts a workflow. It is not a string, so workers of version 0.2 put the job back. */
@@ -114,6 +117,8 @@ export type Handler<Job> = (job: Job) => Promise<void>
 export interface OwnTasks {
   /** Returns the handler for the queue's jobs. Both kinds of task count towards `concurrency`. */
   share(queue: string, concurrency: number, handle: Handler<RunJob>): Handler<RunJob>
+  /** See `RunJobs.lend`. */
+  lend?(queue: string, count: number): void
   /** Commits a start, and passes its job straight to the handler. `undefined`: commit it as usual. */
   start(commit: RunCommit): Promise<boolean | undefined> | undefined
   /** The paths of their runs. */
@@ -161,6 +166,8 @@ export interface RunJobs {
   interrupt(queue: string, id: string): Promise<unknown>
   /** Starts a worker, or changes the queue's worker. A job is redelivered if its handler rejects. */
   work(queue: string, concurrency: number, handle: Handler<RunJob>, store: DataHandler): void
+  /** This many of the queue's tasks wait for a budget, and do not count towards its `concurrency`. */
+  lend?(queue: string, count: number): void
   schedules(queue: string): Schedules
   /** The start that this schedule repeats, if it is stored. */
   repeatedStart?(queue: string, id: string, options: CallOptions): Promise<RepeatedStart | undefined>

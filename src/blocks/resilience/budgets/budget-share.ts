@@ -1,0 +1,219 @@
+// One process's part of a budget: its waiters, and the chunks that it has booked for them. Pure: time is given.
+import { type Amounts, amountsOf, covers, isNothing, least, minus, nothing, plus } from './amounts.ts'
+import {
+  advanced,
+  bookingFor,
+  type Bounds,
+  type BudgetRecord,
+  type Demand,
+  dueMsOf,
+  obstacleTo,
+  type Peer,
+  roomFor,
+  roundMs,
+  settled,
+  throttled,
+} from './budget-record.ts'
+import { FairQueue, type Waiter } from './fair-queue.ts'
+
+/** A booking that overdrew the bucket. */
+interface Chunk {
+  readonly amounts: Amounts
+  readonly mark: Amounts
+  dueMs: number
+}
+
+/** A write of the record, and what follows from it. */
+export interface Sync {
+  readonly record: BudgetRecord
+  /** The store has the record. */
+  written(): void
+  /** The store may have it, so its refunds and charges must not be sent again. */
+  lost(): void
+}
+
+/** Calls without a priority wait this much longer for a chunk. That leaves tokens for an urgent call, and a margin for the provider's clock. */
+const lagMs = roundMs
+/** Corrections wait this long for a write that is needed anyway. */
+const settleMs = 500
+/** Others count a chunk as held for this long after it has lapsed, so that it can still be returned. */
+const graceMs = 1_000
+/** A busy process books this much of the refill ahead. */
+const aheadMs = 500
+
+export class BudgetShare<Item extends Waiter> {
+  readonly queue = new FairQueue<Item>()
+  /** The budget cannot serve this process's waiters at once. */
+  isShort = false
+  readonly #id: string
+  readonly #bounds: () => Bounds
+  /** Booked and not spent, including the chunks that are not ready. */
+  #pool = nothing
+  #lapseMs = 0
+  #chunks: Chunk[] = []
+  #unused = nothing
+  #owed = nothing
+  /** Since the last write. */
+  #spent = nothing
+  #settleAtMs = Infinity
+  #restUntilMs = 0
+  #bookedPriority = 0
+  #isBlocked = false
+  #pausedUntilMs = 0
+  /** A 429 that the record does not show yet. */
+  #isThrottled = false
+
+  constructor(id: string, bounds: () => Bounds) {
+    this.#id = id
+    this.#bounds = bounds
+  }
+
+  /** Takes the next waiter, if its cost is there. */
+  serve(nowMs: number): Item | undefined {
+    if (nowMs >= this.#lapseMs) this.giveBack(nowMs)
+    if (this.#chunks.length > 0) this.#chunks = this.#chunks.filter(({ dueMs }) => dueMs + lagMs > nowMs)
+    const head = this.queue.peek()
+    if (head === undefined && this.isShort) this.#settleSoon(nowMs)
+    if (head === undefined || nowMs < this.#pausedUntilMs) return undefined
+    const paidByMs = head.priority > 0 ? nowMs : nowMs - lagMs
+    const ready = this.#chunks.reduce(
+      (left, each) => (each.dueMs > paidByMs ? minus(left, each.amounts) : left),
+      this.#pool,
+    )
+    const cost = least(head.cost, this.#bounds().sizes)
+    if (!covers(ready, cost)) return undefined
+    this.queue.pop()
+    this.#pool = amountsOf((i) => Math.max(0, this.#pool[i] - cost[i]))
+    this.#spent = plus(this.#spent, cost)
+    return head
+  }
+
+  /** A negative amount is a refund. */
+  charge(amounts: Amounts, nowMs: number): void {
+    this.#owed = plus(this.#owed, amounts)
+    if (!isNothing(amounts)) this.#settleSoon(nowMs)
+  }
+
+  throttle(untilMs: number, nowMs: number): void {
+    this.#pausedUntilMs = Math.max(this.#pausedUntilMs, untilMs)
+    this.#isThrottled = this.isShort = true
+    this.giveBack(nowMs)
+  }
+
+  giveBack(nowMs: number): void {
+    if (isNothing(this.#pool)) return
+    this.#unused = plus(this.#unused, this.#pool)
+    this.#pool = this.#spent = nothing
+    this.#chunks = []
+    this.#settleSoon(nowMs)
+  }
+
+  /** When the record should be written next. */
+  get syncMs(): number {
+    return this.#isThrottled ? 0 : Math.min(this.#settleAtMs, this.#bookMs)
+  }
+
+  /** When {@link serve} may have another answer. */
+  changeMs(nowMs: number): number {
+    const ready = this.#chunks.flatMap(({ dueMs }) => [dueMs, dueMs + lagMs])
+    const times = [...ready, this.#pausedUntilMs, isNothing(this.#pool) ? 0 : this.#lapseMs]
+    return Math.min(...times.filter((ms) => ms > nowMs))
+  }
+
+  /** Follows a pause, a refund or a withdrawal of another process, or a new limit. */
+  see(stored: BudgetRecord, nowMs: number): BudgetRecord {
+    const bounds = this.#bounds()
+    const record = advanced(stored, bounds, nowMs)
+    if (record.pausedUntilMs > Math.max(nowMs, this.#pausedUntilMs)) {
+      this.#pausedUntilMs = record.pausedUntilMs
+      this.giveBack(nowMs)
+    }
+    for (const chunk of this.#chunks) chunk.dueMs = Math.min(chunk.dueMs, dueMsOf(record, bounds, chunk.mark))
+    const demand = this.#isBlocked ? this.#demand : undefined
+    if (demand && obstacleTo(record, bounds, this.#id, demand) === undefined) this.#restUntilMs = 0
+    return record
+  }
+
+  /** `lifeMs`: how long a chunk may be spent after it is ready. */
+  sync(stored: BudgetRecord, nowMs: number, lifeMs: number): Sync {
+    const [id, bounds] = [this.#id, this.#bounds()]
+    let record = this.see(stored, nowMs)
+    const [pausedUntilMs, wasThrottled] = [this.#pausedUntilMs, this.#isThrottled]
+    if (wasThrottled) record = throttled(record, pausedUntilMs)
+    const demand = nowMs >= this.#bookMs ? this.#demand : undefined
+    const obstacle = demand && obstacleTo(record, bounds, id, demand)
+    if (obstacle !== undefined || nowMs >= this.#lapseMs) this.giveBack(nowMs)
+    const [pool, unused, owed, own] = [this.#pool, this.#unused, this.#owed, record.peers[id]]
+    // Once the others no longer count a chunk, the refill has replaced it.
+    record = settled(record, bounds, own && own.heldUntilMs > nowMs ? least(unused, own.held) : nothing, owed)
+    record = { ...record, level: least(record.level, minus(roomFor(record, bounds, id), pool)) }
+    const booking =
+      demand && !obstacle ? bookingFor(record, bounds, id, { demand, pool, ahead: this.#ahead }) : undefined
+    const { amounts = nothing, mark = nothing } = booking ?? {}
+    record = { ...record, level: minus(record.level, amounts) }
+    const dueMs = booking ? dueMsOf(record, bounds, mark) : nowMs
+    const held = plus(pool, amounts)
+    const waiting = this.#demand
+    const isCovered = covers(held, this.queue.total)
+    const mustRest = dueMs > nowMs || (isNothing(amounts) && !isCovered)
+    const restUntilMs = obstacle?.nextMs ?? (booking && mustRest ? booking.restUntilMs : this.#restUntilMs)
+    const paidMs = Math.max(dueMs, ...this.#chunks.map((chunk) => chunk.dueMs))
+    // Only a booking renews the pool, so that an idle process returns it.
+    const lapseMs = booking ? paidMs + lagMs + lifeMs : Math.min(this.#lapseMs, paidMs + lagMs + lifeMs)
+    const peer: Peer = {
+      held,
+      heldUntilMs: isNothing(held) ? nowMs : lapseMs + graceMs,
+      priority: obstacle?.priority ?? (!demand && own?.keys ? own.priority : (waiting?.priority ?? 0)),
+      keys: isCovered ? 0 : (waiting?.keys ?? 0),
+      nextMs: Math.max(restUntilMs, paidMs),
+    }
+    const lost = (): void => {
+      this.#unused = minus(this.#unused, unused)
+      this.#owed = minus(this.#owed, owed)
+      this.#settleAtMs = isNothing(this.#unused) && isNothing(this.#owed) ? Infinity : nowMs + settleMs
+    }
+    const written = (): void => {
+      lost()
+      this.#isThrottled &&= !wasThrottled || this.#pausedUntilMs > pausedUntilMs
+      this.#restUntilMs = restUntilMs
+      this.#lapseMs = lapseMs
+      this.isShort &&= waiting !== undefined
+      if (demand === undefined) return
+      this.#pool = plus(this.#pool, amounts)
+      this.#spent = nothing
+      this.#bookedPriority = demand.priority
+      this.#isBlocked = obstacle !== undefined
+      this.isShort = this.#isBlocked || mustRest || paidMs > nowMs
+      if (dueMs > nowMs) this.#chunks.push({ amounts, mark, dueMs })
+      // A 429 has come meanwhile.
+      if (this.#isThrottled) this.giveBack(nowMs)
+    }
+    return { record: { ...record, peers: { ...record.peers, [id]: peer } }, written, lost }
+  }
+
+  get #demand(): Demand | undefined {
+    const { queue } = this
+    const first = queue.peek()
+    if (first === undefined) return undefined
+    const [{ priority }, head] = [first, least(first.cost, this.#bounds().sizes)]
+    return { head, priority, keys: queue.keysAt(priority), total: queue.total, count: queue.waiters.size }
+  }
+
+  get #bookMs(): number {
+    const head = this.queue.peek()
+    if (head === undefined || covers(this.#pool, this.queue.total)) return Infinity
+    if (head.priority > this.#bookedPriority && !covers(this.#pool, head.cost)) return 0
+    return Math.max(this.#restUntilMs, ...this.#chunks.map(({ dueMs }) => dueMs))
+  }
+
+  /** It doubles while calls keep coming, so a busy process writes only a few times a second. */
+  get #ahead(): Amounts {
+    const { sizes, everyMs } = this.#bounds()
+    if (this.#spent[1] < 2) return nothing
+    return amountsOf((i) => Math.min(2 * this.#spent[i], sizes[i] * Math.min(0.1, aheadMs / everyMs)))
+  }
+
+  #settleSoon(nowMs: number): void {
+    this.#settleAtMs = Math.min(this.#settleAtMs, nowMs + settleMs)
+  }
+}

@@ -1,0 +1,116 @@
+// Self-clocked fair queuing (Golestani, 1994): each key's next call is tagged with the virtual time at which it would end.
+import { Heap } from '../../../core/base/heap.ts'
+import { type Amounts, minus, nothing, plus } from './amounts.ts'
+
+export interface Waiter {
+  readonly key: string
+  readonly priority: number
+  /** Within a key, older work goes first. */
+  readonly sinceMs: number
+  readonly cost: Amounts
+  /** The share of the budget that the call takes. */
+  readonly weight: number
+}
+
+/** One key's waiters of one priority. */
+interface Lane<Item> {
+  readonly key: string
+  readonly level: Level<Item>
+  readonly entries: Heap<readonly [item: Item, sequence: number]>
+  size: number
+  /** Its tag, less the weight that the tag assumed, plus corrections. */
+  served: number
+  tag: number
+  sequence: number
+}
+
+interface Level<Item> {
+  readonly priority: number
+  readonly lanes: Map<string, Lane<Item>>
+  /** The tag of the last call that was served. */
+  time: number
+}
+
+/** Priority goes first, and then keys take turns by their cost. Pure. */
+export class FairQueue<Item extends Waiter> {
+  /** Of all waiters. */
+  total = nothing
+  readonly #waiting = new Set<Item>()
+  readonly #levels = new Map<number, Level<Item>>()
+  readonly #lanes = new Heap<Lane<Item>>(
+    (a, b) => (b.level.priority - a.level.priority || a.tag - b.tag || a.sequence - b.sequence) < 0,
+  )
+  #sequence = 0
+
+  get waiters(): ReadonlySet<Item> {
+    return this.#waiting
+  }
+
+  keysAt(priority: number): number {
+    return this.#levels.get(priority)?.lanes.size ?? 0
+  }
+
+  add(item: Item): void {
+    const { key, priority, weight } = item
+    const level = this.#levels.get(priority) ?? { priority, lanes: new Map<string, Lane<Item>>(), time: 0 }
+    this.#levels.set(priority, level)
+    let lane = level.lanes.get(key)
+    if (lane === undefined) {
+      const entries: Lane<Item>['entries'] = new Heap(
+        (a, b) => (a[0].sinceMs - b[0].sinceMs || a[1] - b[1]) < 0,
+      )
+      const { time } = level
+      lane = { key, level, entries, size: 0, served: time, tag: time + weight, sequence: this.#sequence }
+      level.lanes.set(key, lane)
+      this.#lanes.push(lane)
+    }
+    lane.entries.push([item, this.#sequence++])
+    lane.size += 1
+    this.#waiting.add(item)
+    this.total = plus(this.total, item.cost)
+  }
+
+  peek(): Item | undefined {
+    while (this.#lanes.peek()?.size === 0) this.#lanes.pop()
+    const lane = this.#lanes.peek()
+    return lane && this.#firstOf(lane)
+  }
+
+  /** Serves the waiter that {@link peek} has just returned. */
+  pop(): void {
+    const lane = this.#lanes.pop() as Lane<Item>
+    const item = this.#firstOf(lane)
+    lane.level.time = Math.max(lane.level.time, lane.tag)
+    lane.served += item.weight
+    this.remove(item)
+    if (lane.size === 0) return
+    lane.tag = lane.served + this.#firstOf(lane).weight
+    lane.sequence = this.#sequence++
+    this.#lanes.push(lane)
+  }
+
+  /** False if it no longer waits. */
+  remove(item: Item): boolean {
+    if (!this.#waiting.delete(item)) return false
+    this.total = this.#waiting.size === 0 ? nothing : minus(this.total, item.cost)
+    const level = this.#levels.get(item.priority) as Level<Item>
+    const lane = level.lanes.get(item.key) as Lane<Item>
+    if (--lane.size === 0) level.lanes.delete(item.key)
+    if (level.lanes.size === 0) this.#levels.delete(item.priority)
+    return true
+  }
+
+  /** A served call has turned out to weigh this much more. That counts if its key still waits. */
+  correct({ key, priority }: Waiter, weight: number): void {
+    const lane = this.#levels.get(priority)?.lanes.get(key)
+    if (lane !== undefined) lane.served += weight
+  }
+
+  #firstOf({ entries }: Lane<Item>): Item {
+    for (;;) {
+      const [item] = entries.peek() as readonly [Item, number]
+      if (this.#waiting.has(item)) return item
+      entries.pop()
+    }
+  }
+}

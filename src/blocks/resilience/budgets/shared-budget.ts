@@ -1,0 +1,143 @@
+import { listenForAbort } from '../../../core/base/listen-for-abort.ts'
+import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import { httpFailureOf, isClientResponse } from '../../../core/retries/http-failure.ts'
+import { judgeFailure } from '../../../core/retries/judge-failure.ts'
+import type { ManagedLimit } from '../managed-limit.ts'
+import type { CreateSharedLimit } from '../rate-limit.ts'
+import { type Amounts, least } from './amounts.ts'
+import { BudgetLink, type Call, type LinkParts } from './budget-link.ts'
+import { type BudgetCall, type BudgetCallOptions, type CheckedRules, maxAmount } from './budget-options.ts'
+import type { Bounds } from './budget-record.ts'
+import { type BudgetReport, UsageWindow } from './budget-usage.ts'
+import { CallWait } from './call-wait.ts'
+import type { Waiter } from './fair-queue.ts'
+import { KeyQuotas } from './key-quotas.ts'
+import { TokenEstimates } from './token-estimates.ts'
+
+export interface BudgetParts extends Omit<LinkParts, 'bounds'> {
+  /** The tokens and the period, with the operators' changes. */
+  readonly limit: ManagedLimit
+  readonly share: CreateSharedLimit
+  /** The reports of all processes that have this budget. */
+  readonly reports: () => Promise<readonly BudgetReport[]>
+}
+
+/** After a 429 that names no delay. */
+const defaultPauseMs = 1_000
+/** A handler that gets its slot back later than this has lost its tokens, since the bucket has refilled meanwhile. */
+const maxSlotWaitMs = 1_000
+
+/** A budget in one process. All its handles share it. */
+export class SharedBudget {
+  readonly parts: BudgetParts
+  readonly rules: CheckedRules
+  readonly link: BudgetLink
+  readonly estimates = new TokenEstimates()
+  readonly #quotas: KeyQuotas | undefined
+  readonly #window = new UsageWindow()
+
+  constructor(parts: BudgetParts, rules: CheckedRules) {
+    this.parts = parts
+    this.rules = rules
+    this.link = new BudgetLink({ ...parts, bounds: () => this.#bounds })
+    this.#quotas = rules.quota && new KeyQuotas(parts.world, parts.name, rules.quota, parts.share)
+  }
+
+  get report(): BudgetReport {
+    const [{ name, world }, { sizes, everyMs }] = [this.parts, this.#bounds]
+    const limit = { tokens: sizes[0], requests: this.rules.requests && Math.floor(sizes[1]), everyMs }
+    return {
+      id: this.link.id,
+      name,
+      limit,
+      ...this.#window.read(this.link.waiters, world.clock.monotonicMs(), everyMs),
+    }
+  }
+
+  async run<Result>(
+    options: BudgetCallOptions,
+    work: (call: BudgetCall) => Result,
+  ): Promise<Awaited<Result>> {
+    const { clock } = this.parts.world
+    const wait = new CallWait(options, this.parts.closing)
+    const { key = wait.work?.key ?? '', priority = wait.work?.priority ?? 0 } = options
+    const { sizes } = this.#bounds
+    // A larger estimate could never be reserved. The rest is charged when the call has ended.
+    const cost = least([options.tokens, 1], sizes)
+    const sinceMs = wait.work?.sinceMs ?? clock.wallMs()
+    const waiter = { key, priority, sinceMs, cost, weight: weightOf(cost, sizes) }
+    let settleQuota: ((tokens: number) => Promise<unknown>) | undefined
+    try {
+      if (key !== '' && this.#quotas) settleQuota = await this.#quotas.reserve(key, options.tokens, wait)
+      await this.#take(waiter, wait)
+    } catch (error) {
+      void settleQuota?.(0)
+      throw error
+    } finally {
+      wait.close()
+    }
+    const count = this.#window.begin(key, cost[0], clock.monotonicMs(), this.#bounds.everyMs)
+    let used: number | undefined
+    let quotaTokens = options.tokens
+    const fail = (failure: unknown): void => {
+      const { isThrottled, retryAfterMs = defaultPauseMs } = judgeFailure(failure)
+      if (isThrottled) this.#throttle(retryAfterMs)
+      if (isThrottled) used ??= 0
+      // A provider's trouble must not use up a customer's quota. A call that is stopped has had its tokens.
+      if (options.signal?.aborted !== true && options.during?.signal.aborted !== true) quotaTokens = 0
+    }
+    try {
+      const result = await work({ used: (tokens) => void (used = wholeNumber('tokens', tokens, 0, 1e12)) })
+      if (isClientResponse(result) && httpFailureOf(result) !== undefined) fail(result)
+      return result
+    } catch (error) {
+      fail(error)
+      throw error
+    } finally {
+      const tokens = used ?? options.tokens
+      count(tokens - cost[0])
+      this.link.correct(waiter, [tokens - cost[0], 0], weightOf([tokens, 1], sizes) - waiter.weight)
+      // Awaited, so that a result which is stored has been settled.
+      if (settleQuota !== undefined) await settleQuota(used ?? quotaTokens)
+    }
+  }
+
+  get #bounds(): Bounds {
+    const { calls, everyMs } = this.parts.limit.current
+    const { requests = maxAmount } = this.rules
+    return { sizes: [calls, Math.max(1, (requests * everyMs) / this.rules.everyMs)], everyMs }
+  }
+
+  #throttle(forMs: number): void {
+    this.#window.throttled(this.parts.world.clock.monotonicMs(), this.#bounds.everyMs)
+    this.link.throttle(forMs)
+  }
+
+  async #take(waiter: Waiter, wait: CallWait): Promise<void> {
+    const { clock } = this.parts.world
+    await this.#turn(waiter, wait, () => wait.begin())
+    const [grantedMs, resumed] = [clock.monotonicMs(), wait.resume()]
+    if (resumed === undefined) return
+    await resumed
+    if (!wait.signal.aborted && clock.monotonicMs() - grantedMs <= maxSlotWaitMs) return
+    this.link.correct(waiter, [-waiter.cost[0], -1], 0)
+    await this.#turn({ ...waiter, weight: 0 }, wait, () => {})
+  }
+
+  async #turn(waiter: Waiter, wait: CallWait, waitsLong: () => void): Promise<void> {
+    wait.throwIfStopped()
+    let unlisten: (() => void) | undefined
+    const isGranted = await new Promise<boolean>((resolve, fail) => {
+      const call: Call = { ...waiter, grant: () => resolve(true), fail, waitsLong }
+      this.link.add(call)
+      if (!this.link.waiters.has(call)) return
+      unlisten = listenForAbort(wait.signal, () => this.link.remove(call) && resolve(false))
+    }).finally(() => unlisten?.())
+    if (!isGranted) wait.throwIfStopped()
+  }
+}
+
+/** The larger share, of the tokens or of the requests. */
+function weightOf(cost: Amounts, sizes: Amounts): number {
+  return Math.max(cost[0] / sizes[0], cost[1] / sizes[1])
+}

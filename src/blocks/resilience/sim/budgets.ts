@@ -1,0 +1,121 @@
+import { sharedAbortController } from '../../../core/base/shared-abort.ts'
+import { pause } from '../../../core/contracts/waiting.ts'
+import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import { tried, type User } from '../../../testing/recipe-simulation/user.ts'
+import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
+import type { Budget } from '../budgets/budget.ts'
+import { ResilienceService } from '../resilience-service.ts'
+import { checkLimitOvershoot } from './limit-overshoot.ts'
+
+const rules = { tokens: 4_000, requests: 30, every: '2s' } as const
+const bounds = { everyMs: 2_000, drift: 0.1 }
+const tokens = { hog: 100, maxModest: 1_500, maxError: 40 }
+const hogCallers = 4
+
+/** In each process, one key always has calls waiting, and another makes one call of any size at a time. */
+class BudgetWorkload extends Workload {
+  readonly leavesNothingUnder = ['/althing/resilience/']
+  override readonly unrenewedMs = 150_000
+  readonly counts = { waited: 0, throttled: 0, cancelled: 0 }
+  readonly #timesMs: number[] = []
+  /** Each call's tokens, as far as its estimate has foreseen them. */
+  readonly #costs: number[] = []
+  readonly #maxError = this.stage.configuration.seed % 2 === 1 ? tokens.maxError : 0
+  readonly #users = new Set<string>()
+
+  /** Holds a chunk as large as the budget. */
+  async take(user: User): Promise<void> {
+    const budget = serviceOf(user).budget('succession', rules)
+    await budget.run({ tokens: rules.tokens }, () => {})
+  }
+
+  override get takeOverMs(): number {
+    return 3 * bounds.everyMs
+  }
+
+  async use(user: User): Promise<void> {
+    const [service, stop, served] = [serviceOf(user), sharedAbortController(), { hog: 0 }]
+    const budget = service.budget('model', rules)
+    this.#users.add(user.name.split('.')[0] as string)
+    const hog = async (): Promise<void> => {
+      while (!stop.signal.aborted)
+        await this.#call(user, budget.for({ key: 'hog' }), tokens.hog, stop.signal, () => (served.hog += 1))
+    }
+    const hogs = Array.from({ length: hogCallers }, hog)
+    while (!user.isStopping()) await this.#callModestly(user, budget, served)
+    stop.abort()
+    await Promise.all(hogs)
+    await service.close()
+  }
+
+  override judge(): InvariantViolation | undefined {
+    const { everyMs } = bounds
+    // A refund may come after the refill has already made up for it.
+    const overshootMs = (this.#users.size * (hogCallers + 1) * this.#maxError * everyMs) / rules.tokens
+    return (
+      checkLimitOvershoot(
+        'tokens',
+        this.#timesMs,
+        { ...bounds, calls: rules.tokens, overshootMs },
+        this.#costs,
+      ) ??
+      checkLimitOvershoot('requests', this.#timesMs, { ...bounds, calls: rules.requests, overshootMs: 0 })
+    )
+  }
+
+  async #callModestly(user: User, budget: Budget, served: { readonly hog: number }): Promise<void> {
+    const { random, world } = user
+    const [estimate, before, fromMs] = [random.integer(50, tokens.maxModest), served.hog, user.nowMs()]
+    const caller = { key: user.name, priority: Number(random.float() < 0.2) }
+    const cancel = new AbortController()
+    const timer = random.float() < 0.1 ? world.timers.after(100, () => cancel.abort()) : undefined
+    await this.#call(user, budget.for(caller), estimate, cancel.signal, () => {
+      if (user.nowMs() - fromMs > 500) this.counts.waited++
+      // A call of the hog weighs at least as much as one request.
+      const fair = caller.priority > 0 ? 0 : (estimate / rules.tokens) * rules.requests + 2
+      const ahead = served.hog - before
+      if (ahead > Math.ceil(fair) + hogCallers * Number(caller.priority > 0))
+        this.stage.observations.violated(
+          'budget-starvation',
+          `${ahead} calls of one key overtook a call of ${estimate} tokens`,
+        )
+      this.rounds++
+    })
+    timer?.cancel()
+  }
+
+  async #call(
+    user: User,
+    budget: Budget,
+    estimate: number,
+    signal: AbortSignal,
+    onTurn: () => void,
+  ): Promise<void> {
+    const { random, world } = user
+    const actual = estimate + random.integer(0, 2 * this.#maxError) - this.#maxError
+    const throttle = Object.assign(new Error('simulated 429'), { status: 429, retryAfterMs: 300 })
+    const run = () =>
+      budget
+        .run({ tokens: estimate, signal }, async ({ used }) => {
+          onTurn()
+          this.#timesMs.push(user.nowMs())
+          this.#costs.push(Math.min(estimate, actual))
+          await pause(world, random.exponential(30), undefined, true)
+          used(actual)
+          if (random.float() < 0.005) throw throttle
+        })
+        .catch((error: unknown) =>
+          error === throttle ? void this.counts.throttled++ : Promise.reject(error),
+        )
+    await tried(user, run, ['aborted'])
+    if (signal.aborted) this.counts.cancelled++
+  }
+}
+
+/** The guarantee assumes synchronized wall clocks. Monotonic clocks still drift. */
+function serviceOf(user: User): ResilienceService {
+  const clock = { monotonicMs: () => user.world.clock.monotonicMs(), wallMs: () => user.nowMs() }
+  return new ResilienceService({ ...user, world: { ...user.world, clock }, program: user.name })
+}
+
+export const createWorkload: CreateWorkload = (stage) => new BudgetWorkload(stage)
