@@ -26,10 +26,12 @@ const runElsewhere = [
 const pages = filesBelow('docs').filter((file) =>
   /^docs\/(start|guides|operations|internals)\/.*\.md$/.test(file),
 )
-const examples = filesBelow('docs/examples').filter((file) => file.endsWith('.ts'))
+const examples = ['docs/examples', 'apps/starter/src']
+  .flatMap((folder) => filesBelow(folder))
+  .filter((file) => file.endsWith('.ts'))
 const unindented = (code: string) => `\n${code.replaceAll(/^ +/gm, '')}`
 
-test.each(pages)('the TypeScript of %s is taken from docs/examples', (page) => {
+test.each(pages)('the TypeScript of %s is taken from docs/examples or the starter', (page) => {
   const programs = examples.map((file) => unindented(readText(file)))
   const shown = [...readText(page).matchAll(/```ts\n([\s\S]*?)```/g)].map(([, code = '']) => unindented(code))
   expect(shown.filter((code) => !programs.some((program) => program.includes(code)))).toEqual([])

@@ -27,6 +27,7 @@ export const longFiles: readonly string[] = [
   'test/processes/{convergent-shards,protocols,sync-groups}.test.ts',
   // Other runtimes, loaders and frameworks, each installed from the registry.
   'test/installed/setups/*.test.ts',
+  'test/installed/tutorial.test.ts',
   // Mutants, fuzzing and the benchmarks' own tests.
   'test/processes/{hostile-input,mutations}.test.ts',
   'bench/**/*.processes.test.ts',
