@@ -64,7 +64,7 @@ export class SleepingAgents {
       results.push({ turnsPerSecond: ended / seconds, p99Ms, rssBytes })
       ;[fromMs, first] = [untilMs + gapMs, end]
     }
-    await althing.actors.drain()
+    await althing.drain()
     return results
   }
 
