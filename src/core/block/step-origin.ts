@@ -46,6 +46,9 @@ export interface WithStepEffect {
   readonly [stepEffect]?: StepEffect | undefined
 }
 
+/** In a step's options: its function is Althing's own, and never calls the workflow. */
+export const leafStep: unique symbol = Symbol.for('althing.leafStep')
+
 export function withEffect<Options extends object>(effect: StepEffect, options: Options): Options {
   return { ...options, [stepEffect]: effect }
 }

@@ -783,6 +783,12 @@ export const differences = {
     before: 'A new store in PostgreSQL keeps its workflows in keys, which older releases read too.',
     after: 'A new store in PostgreSQL keeps its workflows in tables, and refuses older releases.',
   },
+  'replayed-telemetry': {
+    since: '0.7',
+    blocks: ['workflows'],
+    before: "The AI SDK's global telemetry reports the calls of `durable` again at each replay.",
+    after: "`durable` also sets the AI SDK's telemetry, which then reports each real call once.",
+  },
   'sdk-failures': {
     since: '0.7',
     blocks: ['queues', 'workflows', 'actors', 'compute', 'cron', 'transactions', 'resilience'],

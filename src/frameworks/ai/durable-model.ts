@@ -1,67 +1,42 @@
 import { gateway, type LanguageModel, simulateStreamingMiddleware, type ToolSet, wrapLanguageModel } from 'ai'
 import type { RunningStep } from '../../blocks/workflows/engine/workflow-context.ts'
-import { LinkedSignal } from '../../core/base/any-signal.ts'
-import { withEffect } from '../../core/block/step-origin.ts'
+import { anySignal } from '../../core/base/any-signal.ts'
+import { createDeferred } from '../../core/base/deferred.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
-import { finalIfRefused, reject } from '../../core/retries/retry-errors.ts'
-import type { Generated, Model, Part, Request } from './model-reply.ts'
-import { packedResult, storedReply, unpacked, unpackedResult } from './model-reply.ts'
-import { ModelStream, type Show } from './model-stream.ts'
-import type { Turn } from './turn.ts'
+import type { Generated, Model, Part, Request, Streamed } from './model-reply.ts'
+import { assertComplete, packedResult, partsOf, storedReply, unpackedResult } from './model-reply.ts'
+import { type ModelAttempt, modelStep } from './model-step.ts'
+import { ModelStream, type PartReader } from './model-stream.ts'
+import { type Pipe, type Turn, writeFitting } from './turn.ts'
 import { uiChunksOf } from './ui-chunks.ts'
 
-interface Caller extends Pick<Turn, 'live'> {
+interface Caller {
+  readonly turn: Turn
   readonly model: Model
   readonly tools: ToolSet
+  readonly silenceMs: number
 }
 
-/** Its steps are all named `model`, so that a deploy can change the model of turns in flight. */
+const durableModels = new WeakSet<object>()
+
 export function durableModel(turn: Turn, given: LanguageModel, tools: ToolSet = {}): Model {
+  if (durableModels.has(given as object)) return given as Model
   const model = wrapLanguageModel({ model: resolved(given), middleware: {} })
   const version: string = model.specificationVersion
   if (version !== 'v4')
     throw refusal('invalid-argument', `althing/ai needs version 7 of ai, but its models are ${version}`)
-  const { silenceTimeout = '50s', ...limits } = turn.modelStep ?? {}
-  const silenceMs = durationArgument('silenceTimeout', silenceTimeout, 1)
-  const { workflow, live } = turn
-  const caller = { model, tools, live }
-
-  async function doGenerate(request: Request): Promise<Generated> {
-    const generate = async (sent: Request, signal: AbortSignal, show: Show) => {
-      const result = await untilAborted(Promise.resolve(model.doGenerate(sent)), signal, () => signal.reason)
-      if (live !== undefined) await show(await streamOf(model, result, sent))
-      return storedReply(model, result.usage, packedResult(result))
-    }
-    const run = (step: RunningStep) => attempt(caller, step, request, generate)
-    const { reply } = await workflow.step('model', run, optionsFor(request, limits))
-    return unpackedResult(reply as Generated)
+  const silenceMs = durationArgument('silenceTimeout', turn.modelStep?.silenceTimeout ?? '50s', 1)
+  const caller = { turn, model, tools, silenceMs }
+  const durable: Model = {
+    ...model,
+    doGenerate: (request) => generate(caller, request),
+    doStream: (request) =>
+      turn.pipe ? passWords(caller, turn.pipe, request) : streamStored(caller, request),
   }
-
-  async function doStream(request: Request): Promise<{ stream: ReadableStream<Part> }> {
-    const run = (step: RunningStep) =>
-      attempt(caller, step, request, (sent, signal, show) =>
-        new ModelStream(step, signal, silenceMs).read(model, sent, show),
-      )
-    // The SDK reports a failed call to `onError`, and goes on as if the turn had succeeded. A broken stream fails the turn.
-    const stream = new ReadableStream<Part>({
-      async start(controller) {
-        const options = optionsFor(request, { ...limits, timeout: limits.timeout ?? '1d' })
-        const { reply } = await workflow.step('model', run, options)
-        for (const part of reply as Part[]) controller.enqueue(unpacked(part))
-        controller.close()
-      },
-    })
-    return { stream }
-  }
-
-  return { ...model, doGenerate, doStream }
-}
-
-/** A model changes nothing, unless its provider runs tools. */
-function optionsFor<Options extends object>({ tools = [] }: Request, options: Options): Options {
-  return tools.some(({ type }) => type === 'provider') ? options : withEffect('none', options)
+  durableModels.add(durable)
+  return durable
 }
 
 function resolved(model: LanguageModel): Exclude<LanguageModel, string> {
@@ -70,35 +45,104 @@ function resolved(model: LanguageModel): Exclude<LanguageModel, string> {
   throw invalidArgument('model', typeof model, 'a language model of the AI SDK, or its id')
 }
 
-/** With a live stream, the attempt writes one part of it, which replaces the part of an earlier attempt. */
-async function attempt<Result>(
-  { model, tools, live }: Caller,
-  step: RunningStep,
-  request: Request,
-  call: (request: Request, signal: AbortSignal, show: Show) => Promise<Result>,
-): Promise<Result> {
-  const run = async (stopped: AbortSignal, show: Show): Promise<Result> => {
-    const linked = new LinkedSignal([stopped, request.abortSignal])
-    const headers = { 'idempotency-key': step.key, ...request.headers }
-    try {
-      return await call({ ...request, headers, abortSignal: linked.signal }, linked.signal, show)
-    } catch (error) {
-      throw request.abortSignal?.aborted === true ? reject(error as Error) : finalIfRefused(error)
-    } finally {
-      linked.abort()
-    }
-  }
-  if (live === undefined) return await run(step.signal, (parts) => parts.pipeTo(new WritableStream()))
-  return await live.produce(
-    step,
-    ({ write, signal }) =>
-      run(signal, async (parts) => {
-        // An error chunk would end the client's response, which a retry has to continue.
-        for await (const chunk of uiChunksOf(model, parts, request, tools))
-          if (chunk.type !== 'error') write(chunk)
-      }),
-    { append: true },
+async function generate(caller: Caller, request: Request): Promise<Generated> {
+  const { turn, model } = caller
+  const attempt = shown(caller, async (_, sent, onPart) => {
+    const { abortSignal } = sent
+    const result = await untilAborted(
+      Promise.resolve(model.doGenerate(sent)),
+      abortSignal,
+      ({ reason }) => reason,
+    )
+    assertComplete(result)
+    if (turn.live !== undefined) for await (const part of await streamOf(model, result, sent)) onPart(part)
+    return storedReply(model, result.usage, packedResult(result))
+  })
+  return unpackedResult((await modelStep(turn, request, false, attempt)).reply as Generated)
+}
+
+/** For `durable`: the SDK gets a reply once it is stored. */
+async function streamStored(caller: Caller, request: Request): Promise<Streamed> {
+  const attempt = shown(caller, (step, sent, onPart) =>
+    new ModelStream(step, sent.abortSignal, caller.silenceMs).read(caller.model, sent, { onPart }),
   )
+  // The SDK reports a failed call to `onError`, and goes on as if the turn had succeeded. A broken stream fails the turn.
+  const stream = new ReadableStream<Part>({
+    async start(controller) {
+      for (const part of partsOf(await modelStep(caller.turn, request, true, attempt)))
+        controller.enqueue(part)
+      controller.close()
+    },
+  })
+  return { stream }
+}
+
+/** For `durableStream`: words pass at once. Whatever can start a tool or end the call waits for the step's result. */
+function passWords({ turn, model, silenceMs }: Caller, pipe: Pipe, request: Request): Promise<Streamed> {
+  const begun = createDeferred<Streamed>()
+  let out: ReadableStreamDefaultController<Part> | undefined
+  let [hasBegun, held]: [boolean, Part[] | undefined] = [false, undefined]
+  const stream = new ReadableStream<Part>({
+    start: (controller) => void (out = controller),
+    cancel: () => (out = undefined),
+  })
+  const attempt: ModelAttempt = (step, sent) => {
+    const waiting: Part[] = (held = [])
+    const onStart: PartReader['onStart'] = (streamed) => (
+      (hasBegun = true), begun.resolve({ ...streamed, stream })
+    )
+    const onPart = (part: Part): void => {
+      if (waiting.length > 0 || mustWait(part)) waiting.push(part)
+      else out?.enqueue(part)
+    }
+    pipe.onAttempt()
+    return new ModelStream(step, sent.abortSignal, silenceMs).read(model, sent, {
+      onStart,
+      onPart,
+      isExact: true,
+    })
+  }
+  const end = (parts: readonly Part[]): void => {
+    for (const part of parts) out?.enqueue(part)
+    out?.close()
+    begun.resolve({ stream })
+  }
+  modelStep(turn, request, true, attempt).then(
+    (stored) => (pipe.onReply(), end(held ?? partsOf(stored))),
+    (error: unknown) => (hasBegun ? end([{ type: 'error', error }]) : begun.reject(error)),
+  )
+  return begun.promise
+}
+
+function mustWait(part: Part): boolean {
+  if (part.type === 'tool-call') return part.providerExecuted !== true
+  return part.type === 'finish' || part.type === 'tool-approval-request'
+}
+
+/** With `live`, the attempt writes one part of that stream, which replaces the part of an earlier attempt. */
+function shown(
+  { turn: { live }, model, tools }: Caller,
+  call: (...given: [...Parameters<ModelAttempt>, onPart: PartReader['onPart']]) => ReturnType<ModelAttempt>,
+): ModelAttempt {
+  if (live === undefined) return (step, request) => call(step, request, () => {})
+  return (step: RunningStep, request) =>
+    live.produce(
+      step,
+      async ({ write, signal }) => {
+        let parts: ReadableStreamDefaultController<Part> | undefined
+        const stream = new ReadableStream<Part>({ start: (controller) => void (parts = controller) })
+        const show = async (): Promise<void> => {
+          // An error chunk would end the client's response, which a retry has to continue.
+          for await (const chunk of uiChunksOf(model, stream, request, tools))
+            if (chunk.type !== 'error') writeFitting(write, chunk)
+        }
+        const sent = { ...request, abortSignal: anySignal([signal, request.abortSignal]) }
+        const onPart = (part: Part): void => (part.type === 'raw' ? undefined : parts?.enqueue(part))
+        const called = call(step, sent, onPart).then((reply) => (parts?.close(), reply))
+        return (await Promise.all([called, show()]))[0]
+      },
+      { append: true },
+    )
 }
 
 async function streamOf(model: Model, result: Generated, request: Request): Promise<ReadableStream<Part>> {

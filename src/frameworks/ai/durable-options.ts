@@ -1,6 +1,10 @@
 import type { LanguageModel, ToolApprovalConfiguration, ToolSet, UIMessageChunk } from 'ai'
 import type { LiveStream } from '../../blocks/bus/live/live-stream.ts'
-import type { RunningStep, WorkflowStepOptions } from '../../blocks/workflows/engine/workflow-context.ts'
+import type {
+  RunningStep,
+  WorkflowContext,
+  WorkflowStepOptions,
+} from '../../blocks/workflows/engine/workflow-context.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
@@ -57,10 +61,15 @@ export interface DurableOptions {
   readonly onApproval?: (request: ApprovalRequest, step: RunningStep) => unknown
   /** A call is denied if its approval gets no answer within this time. Default `'1d'`. */
   readonly approvalTimeout?: Duration
-  /** Options for each model call. Default: the workflow's `attempts` and `backoff`. */
+  /** Options for each model call. Default: the workflow's `attempts`, or else 10, and its `backoff`. */
   readonly modelStep?: ModelStepOptions
   /** Options for the steps of each tool, by its name. Default: 3 attempts within 15 seconds. */
   readonly toolSteps?: Readonly<Record<string, WorkflowStepOptions>>
+}
+
+export function assertWorkflow(workflow: WorkflowContext): void {
+  if (typeof workflow?.step !== 'function')
+    throw invalidArgument('workflow', typeof workflow, "the first argument of a workflow's function")
 }
 
 /** The SDK would pass a later error on to the model, as if a tool had failed. So everything is checked first. */

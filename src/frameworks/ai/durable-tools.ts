@@ -1,23 +1,19 @@
 import type { ToolExecutionOptions, ToolSet, UIMessageChunk } from 'ai'
 import type { RunningStep } from '../../blocks/workflows/engine/workflow-context.ts'
-import { withAnySignal } from '../../core/base/any-signal.ts'
-import { withEffect } from '../../core/block/step-origin.ts'
-import { invalidArgument, isAlthingError } from '../../core/contracts/errors.ts'
-import { responseError, wishFor } from '../../core/retries/judge-failure.ts'
-import { reject } from '../../core/retries/retry-errors.ts'
-import type { ToolApprovals } from './tool-approvals.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { nameOf, thrownBy, type ToolCall, toolStep } from '../agents/tool-step.ts'
 import { ToolInputs } from './tool-inputs.ts'
-import { nameOf, show, type ToolCall, type Turn } from './turn.ts'
+import { show, type Turn } from './turn.ts'
 
+type Tool = ToolSet[string]
 type Options = ToolExecutionOptions<unknown>
 type Execute = (input: unknown, options: Options) => unknown
+/** Gets the values that a tool yields before its last. */
+type OnYield = (value: unknown) => void
 
-const newest = { compatibility: '0.6' } as const
 const workflowMark = Symbol.for('althing.ai.inWorkflow')
 const stepMark = Symbol.for('althing.ai.step')
-
-/** The model hears of a tool that is down within 30 s, even if each attempt waits 10 s for a connection. */
-const toolRetries = { attempts: 3, retryFor: '15s', backoff: { first: '1s', max: '4s' } }
+const durableExecutes = new WeakSet<object>()
 
 /**
  * Marks a tool whose `execute` is workflow code, and not a step. It can then sleep, wait for a signal or start a
@@ -39,54 +35,90 @@ export function stepOf(options: Pick<Options, 'toolCallId'>): RunningStep {
   throw invalidArgument('options', typeof options, allowed)
 }
 
-export function durableTools(turn: Turn, tools: ToolSet, approvals: ToolApprovals): ToolSet {
-  const entries = Object.entries(tools).map(([toolName, tool]) => {
-    if (tool.execute === undefined) return [toolName, tool]
-    const inputs = workflowMark in tool ? undefined : new ToolInputs(turn, toolName, tool)
-    const own: Execute = (input, options) => {
-      inputs?.assertCurrent(input)
-      return (tool.execute as Execute)(input, options)
-    }
-    const inputSchema = inputs?.schema ?? tool.inputSchema
-    const execute: Execute = async (input, options) => {
-      const call = { toolName, toolCallId: options.toolCallId, input }
-      await approvals.pass(call)
-      return await shown(turn, call, async () =>
-        workflowMark in tool ? await lastOf(own(input, options)) : await asStep(turn, call, own, options),
-      )
-    }
-    return [toolName, { ...tool, inputSchema, execute, needsApproval: approvals.needOf(toolName, tool) }]
-  })
-  return Object.fromEntries(entries)
+export function isDurable(tool: Tool | undefined): boolean {
+  return durableExecutes.has(tool?.execute as object)
 }
 
-function asStep({ workflow, toolSteps = {} }: Turn, call: ToolCall, execute: Execute, options: Options) {
-  const run = (step: RunningStep) =>
-    withAnySignal([step.signal, options.abortSignal], async (abortSignal) => {
-      try {
-        const given = { ...options, abortSignal, [stepMark]: step }
-        const output = await lastOf(execute(call.input, given), step)
-        const refused = responseError(output)
-        if (refused !== undefined) throw refused
-        return output
-      } catch (error) {
-        // A 401 or 403 would park the turn, although the model may have asked for a forbidden page.
-        const isFinal = options.abortSignal?.aborted === true || wishFor(newest, error).needsRepair === true
-        throw isFinal ? reject(error as Error) : error
-      }
-    })
+/** `approve` resolves once a call may run. */
+export function durableTool(
+  turn: Turn,
+  toolName: string,
+  tool: Tool,
+  approve?: (call: ToolCall) => Promise<void>,
+): Tool {
+  if (tool.execute === undefined || isDurable(tool)) return tool
+  const inputs = workflowMark in tool ? undefined : new ToolInputs(turn, toolName, tool)
+  const own: Execute = (input, options) => {
+    inputs?.assertCurrent(input)
+    return (tool.execute as Execute)(input, options)
+  }
+  const run = async (input: unknown, options: Options, onYield?: OnYield): Promise<unknown> => {
+    const call = { toolName, toolCallId: options.toolCallId, input }
+    await approve?.(call)
+    const start = workflowMark in tool ? asWorkflowCode : asStep
+    return await shown(turn, call, () => start(turn, call, own, options, onYield))
+  }
+  const yields = turn.pipe !== undefined && Object.prototype.toString.call(tool.execute).includes('Generator')
+  const execute: Execute = yields
+    ? (input, options) => withPreliminary((onYield) => run(input, options, onYield))
+    : (input, options) => run(input, options)
+  durableExecutes.add(execute)
+  return { ...tool, inputSchema: inputs?.schema ?? tool.inputSchema, execute } as Tool
+}
+
+async function asWorkflowCode(
+  turn: Turn,
+  call: ToolCall,
+  execute: Execute,
+  options: Options,
+  onYield?: OnYield,
+) {
+  try {
+    return await lastOf(execute(call.input, options), onYield)
+  } finally {
+    const report = turn.telemetry?.toolCall(call.toolCallId)
+    if (report !== undefined) await turn.pass?.once(`span of ${nameOf(call)}`, () => report(async () => {}))
+  }
+}
+
+async function asStep(turn: Turn, call: ToolCall, execute: Execute, options: Options, onYield?: OnYield) {
+  const { workflow, pipe, toolSteps = {} } = turn
+  const report = turn.telemetry?.toolCall(call.toolCallId)
   const own = Object.hasOwn(toolSteps, call.toolName) ? toolSteps[call.toolName] : undefined
-  // Whoever sets `attempts` wants them all.
-  const limits = own?.attempts === undefined ? { ...toolRetries, ...own } : own
-  return workflow.step(nameOf(call), run, withEffect('external', limits))
+  // The SDK does not retry a tool.
+  const limits = pipe === undefined ? own : { ...own, attempts: own?.attempts ?? 1 }
+  let failure: { readonly error: unknown } | undefined
+  const attempt = async (step: RunningStep, abortSignal: AbortSignal): Promise<unknown> => {
+    const given = { ...options, abortSignal, [stepMark]: step }
+    const once = async () =>
+      await lastOf(execute(call.input, given), (value) => (step.heartbeat(), onYield?.(value)))
+    return await (report?.(once) ?? once()).catch((error: unknown) =>
+      Promise.reject((failure = { error }).error),
+    )
+  }
+  return await toolStep(workflow, { ...call, signal: options.abortSignal, options: limits }, attempt).catch(
+    (error: unknown) => Promise.reject(pipe && failure ? failure.error : error),
+  )
 }
 
-/** A tool may yield preliminary results. Each counts as a heartbeat, and the last is its result. */
-async function lastOf(returned: unknown, step?: RunningStep): Promise<unknown> {
+/** A tool may yield preliminary results. The last is its result. */
+async function lastOf(returned: unknown, onYield?: OnYield): Promise<unknown> {
   if (!(Symbol.asyncIterator in Object(returned))) return await returned
   let last: unknown
-  for await (last of returned as AsyncIterable<unknown>) step?.heartbeat()
+  for await (last of returned as AsyncIterable<unknown>) onYield?.(last)
   return last
+}
+
+/** The SDK takes the last value for the result, so the stored one comes last. */
+function withPreliminary(run: (onYield: OnYield) => Promise<unknown>): AsyncIterable<unknown> {
+  let last: { readonly value: unknown } | undefined
+  return new ReadableStream({
+    async start(out) {
+      const result = await run((value) => out.enqueue((last = { value }).value))
+      if (last === undefined || JSON.stringify(last.value) !== JSON.stringify(result)) out.enqueue(result)
+      out.close()
+    },
+  })
 }
 
 async function shown(turn: Turn, call: ToolCall, run: () => Promise<unknown>): Promise<unknown> {
@@ -94,8 +126,7 @@ async function shown(turn: Turn, call: ToolCall, run: () => Promise<unknown>): P
   const tell = (chunk: UIMessageChunk): Promise<void> => show(turn, nameOf(call), [chunk])
   const output = await run().catch(async (thrown: unknown) => {
     // The model gets the tool's own error, as it does without Althing.
-    let error = thrown
-    while (isAlthingError(error, 'failed') && error.cause) error = error.cause
+    const error = thrownBy(thrown)
     await tell({ type: 'tool-output-error', toolCallId, errorText: String(error) })
     throw error
   })

@@ -1,10 +1,11 @@
 // The SDK's loop runs as workflow code, and everything that it waits for is a step (docs/decisions/0187-the-ai-sdk-runs-its-own-loop.md).
-import type { PrepareStepFunction, ToolSet } from 'ai'
+import type { ToolSet } from 'ai'
+import { passOf } from '../../blocks/workflows/engine/function-pass.ts'
 import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
-import { invalidArgument } from '../../core/contracts/errors.ts'
-import { durableModel } from './durable-model.ts'
-import { checkOptions, type DurableOptions, type DurableSettings } from './durable-options.ts'
-import { durableTools } from './durable-tools.ts'
+import { keeps } from '../../core/contracts/compatibility.ts'
+import { assertWorkflow, checkOptions, type DurableOptions, type DurableSettings } from './durable-options.ts'
+import { durableSettings, type SdkSettings, telemetryOf } from './durable-settings.ts'
+import { durableTool } from './durable-tools.ts'
 import { ToolApprovals } from './tool-approvals.ts'
 
 /**
@@ -27,24 +28,25 @@ export function durable<Settings extends object, Tools extends ToolSet = {}>(
   settings: Settings & DurableSettings<Tools>,
   options: DurableOptions = {},
 ): Settings {
-  if (typeof workflow?.step !== 'function')
-    throw invalidArgument('workflow', typeof workflow, "the first argument of a workflow's function")
-  const given = (settings ?? {}) as DurableSettings & { prepareStep?: PrepareStepFunction<ToolSet> }
-  const { tools, toolApproval, prepareStep } = given
-  checkOptions(options, tools)
-  const turn = { ...options, workflow }
-  const approvals = new ToolApprovals(turn, tools)
-  const model = durableModel(turn, given.model, tools)
-  const prepareDurableStep: typeof prepareStep = async (step) => {
-    const prepared = await prepareStep?.(step)
-    if (prepared?.model === undefined || prepared.model === model) return prepared
-    return { ...prepared, model: durableModel(turn, prepared.model, tools) }
-  }
-  return {
-    ...settings,
-    model,
-    ...(tools && { tools: durableTools(turn, tools, approvals) }),
-    ...(toolApproval && { toolApproval: approvals.policy(toolApproval) }),
-    ...(prepareStep && { prepareStep: prepareDurableStep }),
-  }
+  assertWorkflow(workflow)
+  const given = (settings ?? {}) as SdkSettings
+  checkOptions(options, given.tools)
+  const pass = passOf(workflow)
+  const hasOwn = (given.telemetry ?? given.experimental_telemetry) !== undefined
+  // Telemetry that is set beside these settings would be replaced.
+  const mayReplace = pass !== undefined && (hasOwn || !keeps(pass.world, 'replayed-telemetry'))
+  const turn = { ...options, workflow, pass, telemetry: mayReplace ? telemetryOf(pass, given) : undefined }
+  const approvals = new ToolApprovals(turn)
+  const ownPolicies = new Set<unknown>()
+  return durableSettings(turn, given, {
+    tool: (name, tool) => ({
+      ...durableTool(turn, name, tool, (call) => approvals.pass(call)),
+      ...(tool.execute && { needsApproval: approvals.needOf(name, tool) }),
+    }),
+    policy(policy, tools) {
+      const own = ownPolicies.has(policy) ? policy : approvals.policy(policy, tools)
+      ownPolicies.add(own)
+      return own
+    },
+  }) as Settings
 }

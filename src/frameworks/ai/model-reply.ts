@@ -4,10 +4,11 @@ import type { wrapLanguageModel } from 'ai'
 export type Model = ReturnType<typeof wrapLanguageModel>
 export type Request = Parameters<Model['doStream']>[0]
 export type Generated = Awaited<ReturnType<Model['doGenerate']>>
-export type Part =
-  Awaited<ReturnType<Model['doStream']>>['stream'] extends ReadableStream<infer P> ? P : never
+export type Streamed = Awaited<ReturnType<Model['doStream']>>
+export type Part = Streamed['stream'] extends ReadableStream<infer P> ? P : never
 
-type Delta = Extract<Part, { delta: string }>
+/** `cuts` has the lengths of the deltas that it joins. */
+type Delta = Extract<Part, { delta: string }> & { cuts?: number[] }
 
 export interface StoredReply {
   /** The console shows these two. */
@@ -22,13 +23,39 @@ export function storedReply(model: Model, { inputTokens, outputTokens }: Generat
   return { model: model.modelId, tokens, reply } satisfies StoredReply
 }
 
-/** Collects the parts of a stream. The deltas of each text become one. */
+/** When a stream just ends, the providers' packages add a `finish` of their own, with this reason. */
+export function assertComplete<End extends Pick<Generated, 'finishReason'>>(
+  end: End | undefined,
+): asserts end is End {
+  if (end === undefined || end.finishReason?.unified === 'interrupted')
+    throw Object.assign(new Error("the model's stream ended before its reply was complete"), {
+      retryable: true,
+    })
+}
+
+export function partsOf({ reply }: StoredReply): Part[] {
+  return (reply as Part[]).flatMap((part) => {
+    const { cuts, ...joined } = part as Delta
+    let at = 0
+    return (
+      cuts?.map((length) => ({ ...joined, delta: joined.delta.slice(at, (at += length)) })) ?? unpacked(part)
+    )
+  })
+}
+
+/** Collects the parts of a stream. The deltas of each text become one, or with `isExact` only neighbours that can be cut again. */
 export class Parts {
   readonly all: Part[] = []
   readonly #deltas = new Map<string, Delta>()
+  readonly #isExact: boolean
+
+  constructor(isExact = false) {
+    this.#isExact = isExact
+  }
 
   add(part: Part): void {
     if (part.type === 'raw' || part.type === 'ping') return
+    if (this.#isExact) return this.#addExactly(part)
     if (!('delta' in part)) {
       if ('id' in part) this.#deltas.delete(`${part.type.replace(/-(start|end)$/, '-delta')} ${part.id}`)
       return void this.all.push(packed(part))
@@ -39,6 +66,15 @@ export class Parts {
     this.#deltas.set(key, joined)
     joined.delta += part.delta
     joined.providerMetadata = part.providerMetadata ?? joined.providerMetadata
+  }
+
+  #addExactly(part: Part): void {
+    if (!('delta' in part) || part.providerMetadata !== undefined) return void this.all.push(packed(part))
+    const last = this.all.at(-1) as Delta | undefined
+    if (last?.cuts === undefined || last.type !== part.type || last.id !== part.id)
+      return void this.all.push({ ...part, cuts: [part.delta.length] } as Delta)
+    last.delta += part.delta
+    last.cuts.push(part.delta.length)
   }
 }
 
@@ -66,7 +102,7 @@ function packed<Value extends object>(value: Value): Value {
   return { ...value, data: { ...data, data: Buffer.from(data.data).toString('base64') } }
 }
 
-export function unpacked<Value extends object>(value: Value): Value {
+function unpacked<Value extends object>(value: Value): Value {
   const { timestamp, data } = value as Unusual
   if (timestamp !== undefined) return { ...value, timestamp: new Date(timestamp) }
   return data?.url === undefined ? value : { ...value, data: { ...data, url: new URL(data.url) } }

@@ -7,12 +7,19 @@ import { type StepLife, stepLife, type WithStepLife } from '../../core/block/ste
 import { AlthingError } from '../../core/contracts/errors.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
 import type { Timer } from '../../core/contracts/world.ts'
-import { type Model, type Part, Parts, type Request, type StoredReply, storedReply } from './model-reply.ts'
+import type { Model, Part, Request, StoredReply, Streamed } from './model-reply.ts'
+import { assertComplete, Parts, storedReply } from './model-reply.ts'
 
-/** Reads the parts of a reply to their end, and passes them on to the user. */
-export type Show = (parts: ReadableStream<Part>) => Promise<void>
+export interface PartReader {
+  /** The provider has answered. */
+  readonly onStart?: (streamed: Streamed) => void
+  readonly onPart: (part: Part) => void
+  /** A replay must get the same deltas. */
+  readonly isExact?: boolean
+}
 
 const maxDoublings = 3
+const ended = new Error('the call of the model has ended')
 
 /** One attempt at a streaming call. It fails if the model reports an error, stops halfway or falls silent. */
 export class ModelStream {
@@ -22,7 +29,6 @@ export class ModelStream {
   /** How many earlier attempts fell silent. */
   readonly #silences: number
   readonly #silenceMs: number
-  readonly #parts = new Parts()
   #timer: Timer | undefined
 
   constructor(step: RunningStep, signal: AbortSignal, silenceMs: number) {
@@ -33,19 +39,22 @@ export class ModelStream {
     this.#silenceMs = silenceMs * 2 ** Math.min(this.#silences, maxDoublings)
   }
 
-  async read(model: Model, request: Request, show: Show): Promise<StoredReply> {
+  async read(model: Model, request: Request, { onStart, onPart, isExact }: PartReader): Promise<StoredReply> {
     const { signal } = this.#stopped
+    const parts = new Parts(isExact)
     const read = async (): Promise<void> => {
       // Raw chunks show that a model is alive while its provider drops what it sends, such as hidden reasoning.
-      const { stream } = await model.doStream({ ...request, includeRawChunks: true, abortSignal: signal })
-      const transform = (part: Part, next: TransformStreamDefaultController<Part>): void => {
-        this.#take(part)
-        if (part.type !== 'raw') next.enqueue(part)
+      const streamed = await model.doStream({ ...request, includeRawChunks: true, abortSignal: signal })
+      const reader = streamed.stream.getReader()
+      const cancel = (): void => void reader.cancel(signal.reason).catch(() => {})
+      if (signal.aborted) return cancel()
+      signal.addEventListener('abort', cancel)
+      onStart?.(streamed)
+      for (let next = await reader.read(); !next.done; next = await reader.read()) {
+        this.#take(next.value)
+        parts.add(next.value)
+        if (next.value.type !== 'raw' || request.includeRawChunks === true) onPart(next.value)
       }
-      const checked = new TransformStream({ transform })
-      // The first error counts, whatever a later stage makes of it.
-      stream.pipeTo(checked.writable, { signal }).catch((error: unknown) => this.#stopped.abort(error))
-      await show(checked.readable)
     }
     try {
       this.#expectPart()
@@ -53,17 +62,16 @@ export class ModelStream {
       signal.throwIfAborted()
     } finally {
       this.#timer?.cancel()
-      this.#stopped.abort()
+      this.#stopped.abort(ended)
     }
-    const finish = this.#parts.all.find((part) => part.type === 'finish')
-    if (finish === undefined) throw new Error("the model's stream ended before its reply was complete")
-    return storedReply(model, finish.usage, this.#parts.all)
+    const finish = parts.all.find((part) => part.type === 'finish')
+    assertComplete(finish)
+    return storedReply(model, finish.usage, parts.all)
   }
 
   #take(part: Part): void {
     if (part.type === 'error') this.#stopped.abort(errorOf(part.error))
     this.#stopped.signal.throwIfAborted()
-    this.#parts.add(part)
     this.#expectPart()
     if (!this.#life.hearsCancel) this.#step.heartbeat()
   }
@@ -82,5 +90,5 @@ export class ModelStream {
 function errorOf(error: unknown): unknown {
   return isError(error)
     ? error
-    : Object.assign(new Error(failureText(error)), typeof error === 'object' && error)
+    : Object.assign(new Error(failureText(error), { cause: error }), typeof error === 'object' && error)
 }

@@ -1,55 +1,87 @@
 // The SDK ends its loop when a call needs a person's approval, and awaits the policies of parallel calls one by one.
 // So the SDK is told to go ahead, and each call waits for its token just before it runs.
 import type { ToolApprovalConfiguration, ToolApprovalStatus, ToolSet, UIMessageChunk } from 'ai'
+import { asSchema } from 'ai'
 import { digestOf } from '../../core/block/digest.ts'
 import { withEffect } from '../../core/block/step-origin.ts'
 import { ifError, invalidArgument } from '../../core/contracts/errors.ts'
 import type { ApprovalAnswer } from './durable-options.ts'
-import { nameOf, show, type ToolCall, type Turn } from './turn.ts'
+import { nameOf, type ToolCall } from '../agents/tool-step.ts'
+import { isDurable } from './durable-tools.ts'
+import { show, type Turn } from './turn.ts'
 
 type Policy = ToolApprovalConfiguration<ToolSet, never>
 type Call = Omit<ToolCall, 'input'>
+type Tool = ToolSet[string]
+type Question = Parameters<Extract<Policy, (...given: never) => unknown>>[0]
 type Verdict = Exclude<ApprovalAnswer, boolean>
 type Rule<Result> = Result | ((...given: never[]) => Result | PromiseLike<Result>)
 
 export class ToolApprovals {
   readonly #turn: Turn
-  readonly #tools: ToolSet
   /** The calls that need a person, each with the policy's reason. None is removed, so a repeated id cannot slip through. */
   readonly #asked = new Map<string, string | undefined>()
 
-  constructor(turn: Turn, tools: ToolSet = {}) {
+  /** The calls that got their approval while the SDK asked for it, because their tool might not wait. */
+  readonly #approved = new Set<string>()
+
+  constructor(turn: Turn) {
     this.#turn = turn
-    this.#tools = tools
   }
 
-  /** Replaces the setting `toolApproval`. */
-  policy(policy: Policy): Policy {
-    if (typeof policy === 'function') return (options) => this.#decide(options.toolCall, policy, [options])
-    const entries = Object.entries(policy).map(([toolName, rule]) => {
-      if (!rule || !Object.hasOwn(this.#tools, toolName)) return [toolName, rule]
-      if (typeof rule !== 'function' && statusOf(rule).type === 'user-approval') this.#assertHeard(toolName)
-      const decide = (input: unknown, options: Pick<Call, 'toolCallId'>) =>
-        this.#decide({ toolName, toolCallId: options.toolCallId }, rule, [input, options])
-      return [toolName, decide]
-    })
-    return Object.fromEntries(entries)
+  /**
+   * Replaces the setting `toolApproval`. Only as a function does it see the tool that will really run.
+   * It keeps the rules as its fields, so a copy made with `...` still asks for approvals.
+   */
+  policy(policy: Policy, tools: ToolSet = {}): Policy {
+    if (typeof policy === 'function') return (question) => this.#decide(question, policy, [question])
+    for (const [toolName, rule] of Object.entries(policy))
+      if (
+        Object.hasOwn(tools, toolName) &&
+        typeof rule !== 'function' &&
+        statusOf(rule).type === 'user-approval'
+      )
+        this.#assertHeard(toolName)
+    const decide = async (question: Question): Promise<ToolApprovalStatus> => {
+      const { toolCall, messages, runtimeContext } = question
+      const { toolName, toolCallId, input } = toolCall
+      const [rule, tool] = [ownOf(policy, toolName), ownOf(question.tools, toolName)]
+      const needs = rule === undefined || rule === null ? tool?.needsApproval : undefined
+      const context = typeof (rule ?? needs) === 'function' ? await contextOf(question, tool) : undefined
+      if (rule)
+        return await this.#decide(question, rule, [
+          input,
+          { toolCallId, messages, toolContext: context, runtimeContext },
+        ])
+      const isNeeded =
+        typeof needs === 'function' ? await needs.call(tool, input, { toolCallId, messages, context }) : needs
+      return isNeeded ? 'user-approval' : 'not-applicable'
+    }
+    return Object.defineProperties(decide, Object.getOwnPropertyDescriptors(policy))
   }
 
-  /** Replaces a tool's own `needsApproval`. */
-  needOf(toolName: string, { needsApproval }: ToolSet[string]): ToolSet[string]['needsApproval'] {
+  /** Replaces a tool's own `needsApproval`. The SDK calls it as a method of the tool that will run. */
+  needOf(toolName: string, { needsApproval }: Tool): Tool['needsApproval'] {
     if (!needsApproval) return undefined
-    return async (input: unknown, options: Pick<Call, 'toolCallId'>) => {
-      const call = { toolName, toolCallId: options.toolCallId }
-      if (await this.#evaluate(call, needsApproval, [input, options])) this.#ask(call)
-      return false
+    const decide = async (tool: Tool | undefined, input: unknown, options: Pick<Call, 'toolCallId'>) => {
+      const call = { toolName, toolCallId: options.toolCallId, input }
+      if (!(await checked(this.#turn, call, needsApproval, [input, options]))) return false
+      return (await this.#require(call, tool)) !== 'not-applicable'
+    }
+    return function (this: Tool | undefined, input: unknown, options: Pick<Call, 'toolCallId'>) {
+      return decide(this, input, options)
     }
   }
 
   /** Resolves once the call may run. Rejects with the denial that the model gets. */
   async pass(call: ToolCall): Promise<void> {
+    if (this.#approved.delete(nameOf(call)) || !this.#asked.has(nameOf(call))) return
+    const verdict = await this.#verdictFor(call)
+    if (!verdict.approved) throw denial(verdict)
+  }
+
+  async #verdictFor(call: ToolCall): Promise<Verdict> {
     const [name, { toolCallId }] = [nameOf(call), call]
-    if (!this.#asked.has(name)) return
     const { workflow, onApproval, approvalTimeout = '1d' } = this.#turn
     const reason = this.#asked.get(name)
     const { token, expiresAtMs, wait } = await workflow.createToken<unknown>(`approval of ${name}`, {
@@ -61,17 +93,26 @@ export class ToolApprovals {
       { type: 'tool-approval-request', approvalId, toolCallId, reason },
     ])
     if (onApproval !== undefined)
-      await workflow.step(`ask for ${name}`, async (step) => {
-        await onApproval({ ...call, token, expiresAtMs, reason }, step)
-      })
+      await workflow.step(
+        `ask for ${name}`,
+        async (step) => {
+          await onApproval({ ...call, token, expiresAtMs, reason }, step)
+        },
+        { attempts: this.#turn.pass?.attempts },
+      )
     const verdict = (await wait().then(verdictOf, ifError('timeout'))) ?? timedOut
     await show(this.#turn, `answer for ${name}`, answerChunks(approvalId, toolCallId, verdict))
-    if (!verdict.approved) throw denial(verdict)
+    return verdict
   }
 
-  async #decide(call: Call, rule: Rule<ToolApprovalStatus>, given: unknown[]): Promise<ToolApprovalStatus> {
-    const status = statusOf(await this.#evaluate(call, rule, given))
-    const { toolName, toolCallId } = call
+  async #decide(
+    question: Question,
+    rule: Rule<ToolApprovalStatus>,
+    given: unknown[],
+  ): Promise<ToolApprovalStatus> {
+    const { toolName, toolCallId, input } = question.toolCall
+    const [call, tool] = [{ toolName, toolCallId, input }, ownOf(question.tools, toolName)]
+    const status = statusOf(await checked(this.#turn, call, rule, given))
     if (status.type === 'denied') {
       const approvalId = `denied ${toolCallId}`
       await show(this.#turn, `answer for ${nameOf(call)}`, [
@@ -79,21 +120,19 @@ export class ToolApprovals {
         ...answerChunks(approvalId, toolCallId, { approved: false, reason: status.reason }),
       ])
     }
-    if (status.type !== 'user-approval' || this.#tools[toolName]?.execute === undefined) return status
-    this.#ask(call, status.reason)
-    return 'not-applicable'
+    if (status.type !== 'user-approval' || tool?.execute === undefined) return status
+    return await this.#require(call, tool, status.reason)
   }
 
-  /** A function may look something up, so it is a step. */
-  async #evaluate<Result>(call: Call, rule: Rule<Result>, given: unknown[]): Promise<Result> {
-    if (typeof rule !== 'function') return rule
-    const evaluate = async (): Promise<Result> => await Reflect.apply(rule, undefined, given)
-    return await this.#turn.workflow.step(`check ${nameOf(call)}`, evaluate, withEffect('none', {}))
-  }
-
-  #ask(call: Call, reason?: string): void {
+  /** A tool that has replaced ours might run at once. So its call waits here, and holds up the SDK. */
+  async #require(call: ToolCall, tool: Tool | undefined, reason?: string): Promise<ToolApprovalStatus> {
     this.#assertHeard(call.toolName)
     this.#asked.set(nameOf(call), reason)
+    if (isDurable(tool)) return 'not-applicable'
+    const verdict = await this.#verdictFor(call)
+    if (!verdict.approved) return { type: 'denied', reason: verdict.reason }
+    this.#approved.add(nameOf(call))
+    return 'not-applicable'
   }
 
   #assertHeard(toolName: string): void {
@@ -101,6 +140,31 @@ export class ToolApprovals {
     if ((this.#turn.live ?? this.#turn.onApproval) === undefined)
       throw invalidArgument('onApproval', undefined, allowed)
   }
+}
+
+/** A function may look something up, so it is a step. */
+export async function checked<Result>(
+  turn: Turn,
+  call: Call,
+  rule: Rule<Result>,
+  given: unknown[],
+): Promise<Result> {
+  if (typeof rule !== 'function') return rule
+  const evaluate = async (): Promise<Result> => await Reflect.apply(rule, undefined, given)
+  const options = withEffect('none', { attempts: turn.pass?.attempts })
+  return await turn.workflow.step(`check ${nameOf(call)}`, evaluate, options)
+}
+
+function ownOf<Value>(values: Readonly<Record<string, Value>> | undefined, name: string): Value | undefined {
+  return values !== undefined && Object.hasOwn(values, name) ? values[name] : undefined
+}
+
+/** The context that the SDK gives to the rule for a tool. */
+async function contextOf({ toolsContext, toolCall }: Question, tool: Tool | undefined): Promise<unknown> {
+  const context = ownOf<unknown>(toolsContext, toolCall.toolName)
+  const result = tool?.contextSchema && (await asSchema<unknown>(tool.contextSchema).validate?.(context))
+  if (result?.success === false) throw result.error
+  return result ? result.value : context
 }
 
 const timedOut: Verdict = { approved: false, reason: 'nobody answered in time' }

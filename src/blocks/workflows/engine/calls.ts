@@ -43,7 +43,7 @@ interface Pending {
   readonly name: string
   readonly plan: CallPlan
   readonly drawn: StepRecord['drawn']
-  readonly within: StepRecord['within']
+  readonly origin: Pick<StepRecord, 'within' | 'isLate'>
   readonly outcome: Deferred<unknown>
   call?: Call
   step?: StepRecord | undefined
@@ -86,7 +86,7 @@ export class Calls {
 
   make<Result>(given: string, plan: CallPlan, original?: Pending): Promise<Result> {
     const { journal, scheduler, replay, draws, rules } = this.#execution
-    const within = this.#enclosingSteps(given)
+    const origin = this.#originOf(given)
     const [name, drawn] = [replay.reach(given), draws.takeRecent()]
     const known = journal.history.get(name)
     const isProbed = plan.kind === 'wait' && (known?.state ?? 'open') === 'open' && rules.probesWaits
@@ -95,7 +95,7 @@ export class Calls {
       name,
       plan,
       drawn,
-      within,
+      origin,
       original,
       races: 0,
       outcome: isProbed ? new ProbedWait() : createDeferred(),
@@ -138,17 +138,25 @@ export class Calls {
     return isAbandoned ? 'callbacks' : 'wanted'
   }
 
-  /** The function makes its calls in its own turns. A call in another turn comes from one of the running steps. */
-  #enclosingSteps(name: string): string[] | undefined {
-    const { scheduler, attempts, record, rules } = this.#execution
+  #originOf(name: string): Pending['origin'] {
+    const { scheduler, record, rules, pass } = this.#execution
+    if (!rules.refusesNesting) return { within: this.#guessEnclosingSteps(name) }
+    const step = pass.enclosingStep()
+    // The function also goes on outside its turn after `pointOfNoReturn`.
+    if (step === undefined)
+      return scheduler.isFunctionsTurn || record.isFinal === true ? {} : { isLate: true }
+    if (record.isFinal === true || scheduler.isFunctionsTurn) return { within: [step] }
+    throw reject(limitError(refusal('invalid-argument', nestedCall(name, [step]))))
+  }
+
+  /** Older runs pay for no scopes. A call outside the function's turn probably comes from one of the running steps. */
+  #guessEnclosingSteps(name: string): string[] | undefined {
+    const { scheduler, attempts, record } = this.#execution
     if (scheduler.isFunctionsTurn) return undefined
     const running = [...attempts.values()].flatMap((step) => step?.name ?? []).slice(0, maxEnclosing)
     if (running.length === 0) return undefined
-    // The function also goes on outside its turn after `pointOfNoReturn`.
-    if (record.defaults === undefined || record.isFinal === true) return running
-    const text = nestedCall(name, running)
-    if (rules.refusesNesting) throw reject(limitError(refusal('invalid-argument', text)))
-    this.#execution.log('warn', 'a workflow will be parked at its next replay', text)
+    if (record.defaults !== undefined && record.isFinal !== true)
+      this.#execution.log('warn', 'a workflow will be parked at its next replay', nestedCall(name, running))
     return running
   }
 
@@ -224,7 +232,7 @@ export class Calls {
   #begin(pending: Pending, known: StepRecord | undefined): void {
     const execution = this.#execution
     const { lifecycle, scheduler } = execution
-    const { name, plan, drawn, within, original } = pending
+    const { name, plan, drawn, origin, original } = pending
     const mayGoOn = execution.goesOn()
     // A step that is left to another worker stays out of the history, or one of 0.2 would compensate it.
     if (mayGoOn && plan.kind === 'step') execution.yields()
@@ -232,7 +240,7 @@ export class Calls {
     // A first step may have run without a stored start, and must then be in the history.
     if (!goesOn && !(plan.kind === 'step' && execution.mayHaveBegun)) return void scheduler.halt()
     const step =
-      known ?? lifecycle.schedule(name, plan.kind, { ...plan.traits, drawn, within }, original?.step?.atMs)
+      known ?? lifecycle.schedule(name, plan.kind, { ...plan.traits, drawn, ...origin }, original?.step?.atMs)
     let isFinished = false
     const finish = (): void => {
       if (!isFinished) this.#deliver(pending, step, true)

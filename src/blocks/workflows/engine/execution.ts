@@ -9,6 +9,7 @@ import { Calls } from './calls.ts'
 import { Children } from './children.ts'
 import { Compensations } from './compensations.ts'
 import { Draws } from './draws.ts'
+import { FunctionPass } from './function-pass.ts'
 import { FunctionTurns } from './function-turns.ts'
 import type { Journal } from './journal.ts'
 import { type Lifecycle, resultsTooLarge } from '../model/lifecycle.ts'
@@ -36,6 +37,7 @@ export class Execution {
   readonly rules: RunRules
   readonly abortsOnCancel: boolean
   readonly turns: FunctionTurns | undefined
+  readonly pass: FunctionPass
   readonly replay: Replay
   readonly calls: Calls
   readonly signals: SignalWaits
@@ -64,6 +66,7 @@ export class Execution {
     this.rules = rulesOf(this.record)
     this.abortsOnCancel = definition.abortOnCancel ?? this.rules.abortsOnCancel
     this.turns = this.rules.hasOwnTurns ? new FunctionTurns(this.world, journal.path) : undefined
+    this.pass = new FunctionPass(this)
     this.replay = new Replay(journal, definition.isChecked)
     this.calls = new Calls(this)
     this.signals = new SignalWaits(this)
@@ -81,6 +84,7 @@ export class Execution {
   /** A drain stops between steps, unless a caller in this process, or a prepared participant, would be left waiting. */
   yields(): boolean {
     const { parts, path, record } = this.journal
+    if (this.pass.spoiled > 0) return (this.hasYielded = true)
     if (parts.jobs.isDraining?.(record.queue) !== true || keeps(this.world, 'saga-drain')) return false
     if (isCommit(record) || parts.awaited.has(path) || parts.isInMemory) return false
     return (this.hasYielded = true)

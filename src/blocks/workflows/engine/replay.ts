@@ -57,6 +57,11 @@ export class Replay {
     return this.#missing.size === 0
   }
 
+  /** The function may be on its way to a recorded step, through a timer or I/O of its own. */
+  get expectsLateCall(): boolean {
+    return this.#misfit === undefined && [...this.#missing].some(({ isLate }) => isLate)
+  }
+
   /** There were no steps before. */
   get isFirst(): boolean {
     return this.#newest === undefined

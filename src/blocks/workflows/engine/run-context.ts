@@ -1,4 +1,4 @@
-import { stepEffect, type WithStepEffect } from '../../../core/block/step-origin.ts'
+import { leafStep, stepEffect, type WithStepEffect } from '../../../core/block/step-origin.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import type { Fence } from '../../../core/block/fencing.ts'
 import { checkedName } from '../../../core/block/names.ts'
@@ -14,6 +14,7 @@ import { checkedIsolation } from '../sql/transaction-options.ts'
 import { Activity, type ActivityOptions, pauses } from './activity.ts'
 import type { Undo } from './compensations.ts'
 import type { Execution } from './execution.ts'
+import { type FunctionPass, functionPass } from './function-pass.ts'
 import type { StepTraits } from '../model/lifecycle.ts'
 import { takeLock } from './locks.ts'
 import { updatePrefix } from '../commits/run-inbox.ts'
@@ -69,6 +70,10 @@ export class RunContext implements WorkflowContext {
     this.#execution = execution
   }
 
+  get [functionPass](): FunctionPass {
+    return this.#execution.pass
+  }
+
   /** `isBranch`: it calls a party of a commit, which is told to abort even after a no. */
   step<Result>(
     name: string,
@@ -85,7 +90,8 @@ export class RunContext implements WorkflowContext {
     const undo = this.#undoOf(options, { stopMs, timeoutMs, backoff: limits.backoff })
     const retryForMs = retryFor === undefined ? undefined : durationArgument('retryFor', retryFor)
     const work = { ...limits, stopMs, isRepeatable: true, run: (context: RunningStep) => run(context) }
-    return this.#activity(name, { ...work, retryForMs }, undo, { isBranch, effect: options[stepEffect] })
+    const traits = { isBranch, effect: options[stepEffect] }
+    return this.#activity(name, { ...work, retryForMs }, undo, traits, leafStep in options)
   }
 
   transaction<Result>(name: string, ...given: readonly unknown[]): Promise<Result> {
@@ -326,14 +332,23 @@ export class RunContext implements WorkflowContext {
     return Math.min(stopTimeouts.maxMs, Math.max(stopTimeouts.minMs, timeoutMs))
   }
 
-  #activity<Result>(name: string, work: ActivityOptions, undo?: Undo, traits?: StepTraits): Promise<Result> {
-    return this.#execution.calls.make(name, {
+  #activity<Result>(
+    name: string,
+    work: ActivityOptions,
+    undo?: Undo,
+    traits?: StepTraits,
+    isLeaf = (traits?.isInternal ?? traits?.lock) !== undefined,
+  ): Promise<Result> {
+    const { calls, pass } = this.#execution
+    return calls.make(name, {
       kind: 'step',
       isCertain: work.isRepeatable !== true,
       undo,
       traits,
       begin: (call) => {
-        const activity = new Activity(this.#execution, call.step, work)
+        const run: ActivityOptions['run'] = (context, data) =>
+          pass.inStep(call.step.name, isLeaf, () => work.run(context, data))
+        const activity = new Activity(this.#execution, call.step, { ...work, run })
         call.stop = () => activity.stop?.()
         return activity.run().then(call.finish)
       },

@@ -13,6 +13,8 @@ interface Entry {
 }
 
 const soonMs = 20
+/** How long a task waits for a sign of a function that may be awaiting a timer or I/O. */
+const lingerMs = { lateCall: 60_000, streamedReplay: 5_000, stream: 50 }
 
 const isBefore = (a: Entry, b: Entry): boolean =>
   a.rank === b.rank ? a.sequence < b.sequence : a.rank < b.rank
@@ -30,6 +32,8 @@ export class Scheduler {
   over = new LazySignal()
   /** The function has begun, or has got an outcome, in this turn of the event loop. */
   isFunctionsTurn = true
+  /** The latest write. */
+  saving: Promise<void> = Promise.resolve()
   readonly #execution: Execution
   readonly #onRest: (() => void)[] = []
   readonly #outcomes = new Heap(isBefore)
@@ -41,6 +45,7 @@ export class Scheduler {
   #busy = 0
   #changed = createDeferred<void>()
   #soon: Timer | undefined
+  #isLingering = false
 
   constructor(execution: Execution) {
     this.#execution = execution
@@ -96,7 +101,11 @@ export class Scheduler {
       const starting = this.#onRest.splice(0)
       for (const start of starting) start()
       if (starting.length > 0 || (!isDone() && this.#endWait())) continue
-      if (this.#busy === 0 && (isDone() || this.#waits > 0 || replay.isHolding)) return this.#soon?.cancel()
+      if (this.#busy === 0 && (isDone() || this.#waits > 0 || replay.isHolding)) {
+        const waitMs = isDone() ? 0 : this.#lingerMs
+        if (waitMs > 0 && (await this.#changesWithin(waitMs))) continue
+        return this.#soon?.cancel()
+      }
       this.#changed = createDeferred()
       if (lifecycle.hasNews) void this.save()
       let alarm: Timer | undefined
@@ -114,6 +123,32 @@ export class Scheduler {
 
   notify(): void {
     this.#changed.resolve()
+  }
+
+  touch(): void {
+    if (this.#isLingering) this.notify()
+  }
+
+  get #lingerMs(): number {
+    const { replay, pass, hasYielded, lifecycle } = this.#execution
+    if (hasYielded && pass.spoiled > 0) return 0
+    if (replay.expectsLateCall) return lingerMs.lateCall
+    if (pass.watchers.size === 0 || lifecycle.phase !== 'running') return 0
+    return replay.isOver ? lingerMs.stream : lingerMs.streamedReplay
+  }
+
+  async #changesWithin(ms: number): Promise<boolean> {
+    let isQuiet = false
+    this.#changed = createDeferred()
+    this.#isLingering = true
+    const alarm = housekeepingTimers(this.#execution.world).after(ms, () => {
+      isQuiet = true
+      this.notify()
+    })
+    await this.#changed.promise
+    alarm.cancel()
+    this.#isLingering = false
+    return !isQuiet
   }
 
   /** Later outcomes wait for a step that a resume repeats, so the function takes the same course as before. */
@@ -138,7 +173,7 @@ export class Scheduler {
   save(): Promise<void> {
     this.#execution.lifecycle.hasNews = false
     this.#soon?.cancel()
-    return this.busy(this.#execution.journal.save())
+    return (this.saving = this.busy(this.#execution.journal.save()))
   }
 
   /** Saves unless something else does so first, so that operators see a step that takes a while. */
@@ -198,6 +233,7 @@ export class Scheduler {
     if (this.over.fired !== undefined) return
     this.#soon?.cancel()
     this.over.abort(reason)
+    this.#execution.pass.endTask()
     for (const attempt of this.#execution.attempts.keys()) attempt.end(reason)
     this.notify()
   }

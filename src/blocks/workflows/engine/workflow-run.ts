@@ -101,6 +101,7 @@ export class WorkflowRun {
       if (this.#logMisfit !== undefined || this.#lostCompensation !== undefined) await onMisfit?.()
       this.#logMisfit?.()
       this.#logMisfit = undefined
+      if (execution.pass.watchers.size > 0) await execution.pass.rest()
       if (execution.hasYielded && record.parked === undefined) return await journal.rest(0)
       if (this.#result !== undefined && execution.goesOn())
         return await journal.end('completed', this.#result)
@@ -215,7 +216,8 @@ export class WorkflowRun {
   }
 
   get #onlyWaits(): boolean {
-    const { lifecycle, definition, hasYielded } = this.#execution
+    const { lifecycle, definition, hasYielded, pass } = this.#execution
+    if (pass.watchers.size > 0) return false
     return lifecycle.phase === 'running' && definition.isChecked && !hasYielded && !this.#isOver
   }
 

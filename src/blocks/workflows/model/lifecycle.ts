@@ -50,6 +50,8 @@ type Notes =
   | 'locks'
   | 'takenSignals'
   | 'unresolved'
+  | 'reported'
+  | 'trace'
 type Routing = 'queue' | 'job' | 'worker' | 'timer' | 'timerMs' | 'turn'
 type StepNotes =
   | 'error'
@@ -73,7 +75,7 @@ interface Policy extends RetryPolicy {
 
 export type StepTraits = Pick<
   StepRecord,
-  'isBranch' | 'isInternal' | 'effect' | 'isSql' | 'lock' | 'token' | 'drawn' | 'within'
+  'isBranch' | 'isInternal' | 'effect' | 'isSql' | 'lock' | 'token' | 'drawn' | 'within' | 'isLate'
 >
 
 const reasonTexts = {

@@ -127,6 +127,8 @@ export interface StepRecord extends Attempts {
   tries?: readonly StepTry[] | undefined
   /** The steps that were running when something other than the workflow's function made this call. */
   readonly within?: readonly string[] | undefined
+  /** The function made this call after a timer or I/O of its own, so a replay has to wait for it. */
+  readonly isLate?: true | undefined
   /** For a child that runs again after its compensation: the `mail` of the ended child whose id it may take. */
   readonly replaces?: string | undefined
   /** True if the step was cancelled because another member of a `workflow.race()` finished first. */
@@ -259,6 +261,10 @@ export interface RunRecord extends Ownership {
   patches?: readonly (readonly [name: string, steps: number, falseCalls?: number])[]
   /** The schema cannot judge the stored input, which it has converted. Or an operator has accepted that input. */
   isInputUnchecked?: true | undefined
+  /** A short hash for each callback of an agent framework that has run, and that a replay must skip. */
+  reported?: string | undefined
+  /** The W3C `traceparent` of an agent framework's spans. */
+  trace?: string | undefined
   /** The value last passed to `setState`, as JSON text. */
   shared?: string
   /** True if a step may have set that value, so a replay must not replace it with an older one. */

@@ -147,6 +147,8 @@ async function resumed(
     isSharedByStep: record.isSharedByStep,
     unresolved: alarmingOf({ ...record, steps: forgotten, unresolved }, state),
     patches,
+    reported: record.reported,
+    trace: record.trace,
     steps,
     choices,
   }

@@ -1,0 +1,192 @@
+// docs/decisions/0204-a-call-knows-its-step.md
+import { Ambient } from '../../../core/base/ambient.ts'
+import { digestOf } from '../../../core/block/digest.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { untilAborted } from '../../../core/contracts/waiting.ts'
+import { jsonText } from '../model/json-text.ts'
+import { parkedReason } from '../model/lifecycle.ts'
+import type { Execution } from './execution.ts'
+
+/** Where a workflow's context keeps its {@link FunctionPass}. */
+export const functionPass: unique symbol = Symbol.for('althing.functionPass')
+
+/** Why a task leaves its run without a result. */
+export interface Trouble {
+  readonly state: 'retrying' | 'parked' | 'failed'
+  readonly error: unknown
+  readonly retryAtMs?: number | undefined
+}
+
+/** Follows a function that streams. */
+export interface PassWatcher {
+  /** The code of a step has returned. Its result is stored afterwards. */
+  stepEnding(): Promise<void>
+  /** The function has returned, or has to wait. The task ends afterwards, and nothing calls this pass again. */
+  resting(trouble: Trouble | undefined): Promise<void>
+}
+
+/** The code of a step, or a callback without one. */
+interface Scope {
+  readonly step: string | undefined
+  hasCalled?: boolean
+}
+
+const scopes = new Ambient<Scope>()
+const markChars = 8
+
+/** One call of a workflow's function, from its start to the end of its task. It knows whose code is calling. */
+export class FunctionPass {
+  readonly world: World
+  readonly watchers = new Map<string, PassWatcher>()
+  /** The code of one of the application's steps has run. */
+  hasRunSteps = false
+  /** How many reasons there are to replay the function before any further attempt. */
+  spoiled = 0
+  readonly #execution: Execution
+  readonly #open = new Set<Scope>()
+  #failure: { readonly error: unknown } | undefined
+
+  constructor(execution: Execution) {
+    this.#execution = execution
+    this.world = execution.journal.parts.world
+  }
+
+  /** The step from whose code this call comes. */
+  enclosingStep(): string | undefined {
+    const scope = scopes.value
+    if (scope === undefined || !this.#open.has(scope)) return undefined
+    scope.hasCalled = true
+    return scope.step
+  }
+
+  /** `isLeaf`: the code is Althing's, and calls no workflow. Before Node.js 24, a scope slows every promise. */
+  inStep(step: string, isLeaf: boolean, run: () => unknown): unknown {
+    this.hasRunSteps ||= !isLeaf
+    const scoped = isLeaf || !this.#execution.rules.refusesNesting ? run : () => this.#within({ step }, run)
+    return this.watchers.size === 0 ? scoped() : this.#watched(scoped, isLeaf)
+  }
+
+  /** Calls back unless an earlier pass has done so before its last commit. A callback that calls the workflow is replayed. */
+  async once<Result>(name: string, callback: () => Result): Promise<Awaited<Result> | undefined> {
+    const { record, lifecycle } = this.#execution
+    const mark = ` ${digestOf(name).slice(0, markChars)}`
+    if (record.reported?.includes(mark) === true) return undefined
+    const scope: Scope = { step: undefined }
+    try {
+      return (await this.#within(scope, callback)) as Awaited<Result>
+    } finally {
+      if (scope.hasCalled !== true) lifecycle.note({ reported: (record.reported ?? '') + mark })
+    }
+  }
+
+  /** Resolves once every outcome that the function has got is stored. */
+  stored(): Promise<void> {
+    const { scheduler, lifecycle } = this.#execution
+    return untilAborted(lifecycle.hasNews ? scheduler.save() : scheduler.saving, this.over)
+  }
+
+  /** Tells the engine that the function is still at work. */
+  touch(): void {
+    this.#execution.scheduler.touch()
+  }
+
+  /** The value, or what `JSON.stringify` makes of it if a step could not store it. */
+  storable(value: unknown): unknown {
+    try {
+      jsonText(this.#execution.setting, 'result', value, Infinity)
+      return value
+    } catch {
+      return JSON.parse(JSON.stringify(value) ?? 'null')
+    }
+  }
+
+  /** Fires at the end of the task. */
+  get over(): AbortSignal {
+    return this.#execution.scheduler.over.signal
+  }
+
+  get token(): number {
+    return this.#execution.journal.job.fence.token
+  }
+
+  get isDry(): boolean {
+    return this.#execution.isDry
+  }
+
+  /** No earlier pass can have had an effect. */
+  get isFirst(): boolean {
+    return this.#execution.replay.isFirst && this.#execution.journal.job.attempt === 1
+  }
+
+  /** The limit for a step that must not be retried without end. */
+  get attempts(): number {
+    return this.#execution.definition.defaults?.attempts ?? this.#execution.rules.stepAttempts
+  }
+
+  /** The W3C `traceparent` that the spans of all passes share. It is stored with the next commit. */
+  get trace(): string | undefined {
+    return this.#execution.record.trace
+  }
+
+  set trace(trace: string | undefined) {
+    this.#execution.lifecycle.note({ trace })
+  }
+
+  async rest(): Promise<void> {
+    const trouble = this.#trouble()
+    await Promise.all([...this.watchers.values()].map((watcher) => watcher.resting(trouble)))
+  }
+
+  /** A step or callback may never settle, and its calls after the task's end do nothing. */
+  endTask(): void {
+    for (const scope of this.#open) this.#close(scope)
+  }
+
+  noteFailure(error: unknown): void {
+    this.#failure = { error }
+  }
+
+  #trouble(): Trouble | undefined {
+    const { record } = this.#execution
+    const errorOr = (text = ''): unknown => (this.#failure ?? { error: new Error(text) }).error
+    if (record.state !== 'running')
+      return record.reason === 'failed' ? { state: 'failed', error: errorOr(record.error) } : undefined
+    const parked = parkedReason(record)
+    if (parked !== undefined) return { state: 'parked', error: errorOr(parked) }
+    const step = record.steps.findLast(({ state, failures }) => state === 'open' && failures > 0)
+    return step && this.#failure && { state: 'retrying', ...this.#failure, retryAtMs: step.dueMs }
+  }
+
+  async #watched(run: () => unknown, isLeaf: boolean): Promise<unknown> {
+    try {
+      return await run()
+    } catch (error) {
+      this.noteFailure(error)
+      throw error
+    } finally {
+      if (!isLeaf) for (const watcher of this.watchers.values()) await watcher.stepEnding()
+    }
+  }
+
+  #within(scope: Scope, run: () => unknown): unknown {
+    const close = (): void => this.#close(scope)
+    let result: unknown
+    this.#open.add(scope)
+    scopes.hold()
+    try {
+      return (result = scopes.runHeld(scope, run))
+    } finally {
+      if (result instanceof Promise) result.then(close, close)
+      else close()
+    }
+  }
+
+  #close(scope: Scope): void {
+    if (this.#open.delete(scope)) scopes.release()
+  }
+}
+
+/** `undefined` for a test double of the context. */
+export function passOf(workflow: object): FunctionPass | undefined {
+  return (workflow as { readonly [functionPass]?: FunctionPass })[functionPass]
+}

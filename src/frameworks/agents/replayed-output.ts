@@ -1,0 +1,118 @@
+import { firstChunks } from '../../blocks/bus/live/live-extensions.ts'
+import type { LiveStream } from '../../blocks/bus/live/live-stream.ts'
+import type { LiveOutput } from '../../blocks/bus/live/live-types.ts'
+import type { FunctionPass } from '../../blocks/workflows/engine/function-pass.ts'
+import { createDeferred } from '../../core/base/deferred.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+
+interface Writer<Chunk> {
+  readonly output: LiveOutput<Chunk>
+  close(): Promise<void>
+}
+
+/**
+ * The live output of one pass of a workflow's function. It continues what earlier passes have written.
+ * A chunk is written only once the outcomes before it are stored, so a crash never contradicts what a reader has seen.
+ */
+export class ReplayedOutput<Chunk> {
+  readonly #pass: FunctionPass
+  readonly #live: LiveStream<Chunk>
+  readonly #join: (first: Chunk, second: Chunk) => Chunk | undefined
+  #kept: readonly Chunk[] = []
+  readonly #added: Chunk[] = []
+  /** How many of the added chunks are written, or on their way. */
+  #sent = 0
+  #isRevised = false
+  #writer: Writer<Chunk> | undefined
+  #writing: Promise<void> | undefined
+  #isOver: boolean
+  #failure: { readonly error: unknown } | undefined
+
+  /** `join` makes one chunk of two neighbours, if it can. */
+  constructor(
+    pass: FunctionPass,
+    live: LiveStream<Chunk>,
+    join: (first: Chunk, second: Chunk) => Chunk | undefined,
+  ) {
+    this.#pass = pass
+    this.#live = live
+    this.#join = join
+    this.#isOver = pass.isDry
+  }
+
+  get chunks(): Chunk[] {
+    return [...this.#kept, ...this.#added]
+  }
+
+  /** Returns the chunks of earlier passes. */
+  async load(): Promise<readonly Chunk[]> {
+    if (!this.#pass.isFirst && !this.#isOver) this.#kept = (await this.#live.read())?.chunks ?? []
+    return this.#kept
+  }
+
+  /** Replaces the chunks of earlier passes. Followers get a `reset`. */
+  revise(kept: readonly Chunk[]): void {
+    this.#kept = kept
+    this.#isRevised = true
+    this.#startWriting()
+  }
+
+  add(chunk: Chunk): void {
+    const last = this.#added.length - 1
+    const joined = last < this.#sent ? undefined : this.#join(this.#added[last] as Chunk, chunk)
+    if (joined === undefined) this.#added.push(chunk)
+    else this.#added[last] = joined
+    this.#startWriting()
+  }
+
+  /** Never rejects. */
+  async flush(): Promise<void> {
+    await this.#writing
+  }
+
+  /** Rejects if chunks were lost, unless the stream has ended or has another writer. */
+  async close(): Promise<void> {
+    await this.flush()
+    this.#isOver = true
+    await this.#writer?.close()
+    if (this.#failure !== undefined) throw this.#failure.error
+  }
+
+  #startWriting(): void {
+    if (!this.#isOver) this.#writing ??= this.#writeAll()
+  }
+
+  /** The stream paces its writes, and the chunks that come meanwhile are joined. */
+  async #writeAll(): Promise<void> {
+    try {
+      do {
+        const [from, to, isRevised] = [this.#sent, this.#added.length, this.#isRevised]
+        this.#sent = to
+        this.#isRevised = false
+        await this.#pass.stored()
+        if (isRevised || this.#writer === undefined) await this.#open(this.#added.slice(0, from))
+        const { write, flush } = (this.#writer as Writer<Chunk>).output
+        for (const chunk of this.#added.slice(from, to)) write(chunk)
+        await flush()
+      } while (this.#sent < this.#added.length || this.#isRevised)
+    } catch (error) {
+      this.#isOver = true
+      if (!isAlthingError(error, 'stale-token')) this.#failure = { error }
+    }
+    this.#writing = undefined
+  }
+
+  async #open(added: readonly Chunk[]): Promise<void> {
+    await this.#writer?.close()
+    const { token, over: signal } = this.#pass
+    const owner = { token, signal, [firstChunks]: [...this.#kept, ...added] }
+    const [opened, closing] = [createDeferred<LiveOutput<Chunk>>(), createDeferred<void>()]
+    const work = async (output: LiveOutput<Chunk>): Promise<void> => {
+      output.signal.addEventListener('abort', () => closing.resolve())
+      opened.resolve(output)
+      await closing.promise
+    }
+    const closed = this.#live.produce(owner, work, { end: false }).catch(opened.reject)
+    this.#writer = { output: await opened.promise, close: () => (closing.resolve(), closed) }
+  }
+}

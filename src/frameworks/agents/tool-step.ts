@@ -1,0 +1,69 @@
+// The parts in this folder depend on no agent framework. Each binding builds on them.
+import { passOf } from '../../blocks/workflows/engine/function-pass.ts'
+import type {
+  RunningStep,
+  WorkflowContext,
+  WorkflowStepOptions,
+} from '../../blocks/workflows/engine/workflow-context.ts'
+import { withAnySignal } from '../../core/base/any-signal.ts'
+import { digestOf } from '../../core/block/digest.ts'
+import { withEffect } from '../../core/block/step-origin.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import { responseError, wishFor } from '../../core/retries/judge-failure.ts'
+import { reject } from '../../core/retries/retry-errors.ts'
+
+export interface ToolCall {
+  readonly toolName: string
+  readonly toolCallId: string
+  readonly input: unknown
+}
+
+export interface ToolStep extends Omit<ToolCall, 'input'> {
+  /** The framework's own signal. Once it has fired, the tool gets no further attempt. */
+  readonly signal?: AbortSignal | undefined
+  readonly options?: WorkflowStepOptions | undefined
+}
+
+const newest = { compatibility: '0.6' } as const
+
+/** The model hears of a tool that is down within 30 s, even if each attempt waits 10 s for a connection. */
+const toolRetries = { attempts: 3, retryFor: '15s', backoff: { first: '1s', max: '4s' } }
+
+/** Names the steps of a call by its id, so parallel calls replay in any order. Some providers' ids are very long. */
+export function nameOf({ toolName, toolCallId }: Omit<ToolCall, 'input'>): string {
+  const short = (text: string): string => (/^[ -~]{1,100}$/.test(text) ? text : digestOf(text).slice(0, 16))
+  return `${short(toolName)} ${short(toolCallId)}`
+}
+
+/** Runs a tool as a step, whose `key` is the same in every attempt. A result that a step cannot store becomes its JSON. */
+export function toolStep(
+  workflow: WorkflowContext,
+  call: ToolStep,
+  execute: (step: RunningStep, signal: AbortSignal) => Promise<unknown>,
+): Promise<unknown> {
+  const pass = passOf(workflow)
+  const run = (step: RunningStep) =>
+    withAnySignal([step.signal, call.signal], async (signal) => {
+      let output: unknown
+      try {
+        output = await execute(step, signal)
+        const refused = responseError(output)
+        if (refused !== undefined) throw refused
+      } catch (error) {
+        // A 401 or 403 would park the turn, although the model may have asked for a forbidden page.
+        const isFinal = call.signal?.aborted === true || wishFor(newest, error).needsRepair === true
+        throw isFinal ? reject(error as Error) : error
+      }
+      return pass === undefined ? output : pass.storable(output)
+    })
+  // Whoever sets `attempts` wants them all.
+  const limits = call.options?.attempts === undefined ? { ...toolRetries, ...call.options } : call.options
+  return workflow.step(nameOf(call), run, withEffect('external', limits))
+}
+
+/** The stored copy of the error with which a step has failed. */
+export function thrownBy(failure: unknown): unknown {
+  let error = failure
+  while (isAlthingError(error, 'failed') && error.cause) error = error.cause
+  return error
+}

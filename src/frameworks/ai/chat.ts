@@ -1,0 +1,193 @@
+// docs/decisions/0205-a-request-names-its-turn.md
+import type { UIMessage } from 'ai'
+import type { Althing } from '../../blocks/althing.ts'
+import { chatsPrefix } from '../../blocks/bus/bus-keys.ts'
+import { ownEncoder } from '../../blocks/bus/live/live-extensions.ts'
+import type { LiveResponseOptions } from '../../blocks/bus/live/live-types.ts'
+import type { Workflow } from '../../blocks/workflows/api/workflow.ts'
+import { digestOf } from '../../core/block/digest.ts'
+import { putJson, readKeys, recordIn } from '../../core/block/key-operations.ts'
+import { checkedName, keySegment } from '../../core/block/names.ts'
+import { ifError, invalidArgument, isAlthingError } from '../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { activeTrace } from '../agents/active-trace.ts'
+import { ChatEncoder, isTransient } from './chat-encoder.ts'
+import type { ChatOptions, ChatRequestOptions } from './chat-options.ts'
+import { answeredIn, bodyOf, checkedChatId, type Sent, sentIn } from './chat-request.ts'
+import { ChatTurns } from './chat-turns.ts'
+import { messageIdOf } from './durable-stream.ts'
+import { continuedBy } from './ui-message.ts'
+
+/** The latest turn of a chat, and the digest of its request. */
+interface Latest {
+  readonly id: string
+  readonly request: string
+  readonly continues: boolean
+}
+
+/** A page that lost its connection gets the rest of an answer that ended this recently. */
+const resumeAfterEndMs = 60_000
+const optionNames = ['answer', 'onEnd', 'onError', 'keepFor', 'concurrency', 'perKey', 'replace', 'worker']
+
+const shortDigest = (value: unknown): string => digestOf(value).slice(0, 32)
+const refused = (status: number, text: string, headers = {}): Response =>
+  new Response(text, { status, headers })
+
+/**
+ * Serves the AI SDK's `useChat` with durable turns, and runs them in this process. Each turn is a run of the
+ * workflow `name`.
+ * @throws `invalid-argument` if the name or an option is invalid.
+ *
+ * @example
+ * ```ts
+ * import { convertToModelMessages, type LanguageModel, streamText } from 'ai'
+ * import { openChat } from 'althing/ai'
+ * declare const model: LanguageModel
+ * const chat = openChat(althing, 'chat', {
+ *   answer: async ({ messages, durable }) =>
+ *     streamText({ ...durable({ model }), messages: await convertToModelMessages(messages) }).toUIMessageStream(),
+ * })
+ * const route = (request: Request) => chat.handle(request, { user: 'ada' })
+ * ```
+ */
+export function openChat<Message extends UIMessage = UIMessage, Context = undefined>(
+  althing: Althing,
+  name: string,
+  options: ChatOptions<Message, Context>,
+): Chat<Context> {
+  if (typeof althing?.workflows?.open !== 'function')
+    throw invalidArgument('althing', typeof althing, 'the result of open()')
+  assertKnownOptions(options, optionNames)
+  const { answer, onEnd = answer, onError = answer, worker = true } = options ?? {}
+  for (const [field, value] of Object.entries({ answer, onEnd, onError }))
+    if (typeof value !== 'function') throw invalidArgument(field, typeof value, 'a function')
+  if (typeof worker !== 'boolean') throw invalidArgument('worker', worker, 'true or false')
+  return new Chat(
+    althing,
+    new ChatTurns(althing, checkedName('name', name), options as ChatOptions<UIMessage, unknown>),
+  )
+}
+
+/** The result of {@link openChat}. */
+export class Chat<Context = undefined> {
+  /** The workflow whose runs are the turns. A run's `key` is its user. */
+  readonly turns: Workflow<never, void>
+  readonly #althing: Althing
+  readonly #turns: ChatTurns
+
+  constructor(althing: Althing, turns: ChatTurns) {
+    this.turns = turns.runs
+    this.#althing = althing
+    this.#turns = turns
+  }
+
+  /**
+   * Answers any request of `useChat`, in any process. `POST` sends, edits, regenerates or continues a message.
+   * `GET …/CHAT_ID/stream` resumes the answer, and `DELETE …/CHAT_ID/stream` stops it.
+   * A malformed request gets 400 or 413, and a second, different answer to an approval gets 409.
+   * @throws `invalid-argument` without a `user`.
+   */
+  async handle(request: Request, options: ChatRequestOptions<Context>): Promise<Response> {
+    if (typeof request?.headers?.get !== 'function')
+      throw invalidArgument('request', typeof request, 'a Request of the Fetch API')
+    assertKnownOptions(options, ['user', 'context', 'body'])
+    const user = checkedName('user', options?.user)
+    if (!['POST', 'GET', 'DELETE'].includes(request.method))
+      return refused(405, 'Use POST, GET or DELETE', { allow: 'POST, GET, DELETE' })
+    let asked: Sent | string
+    try {
+      asked = request.method === 'POST' ? sentIn(options.body ?? (await bodyOf(request))) : chatIdIn(request)
+    } catch (error) {
+      if (!isAlthingError(error)) throw error
+      return refused(error.code === 'too-large' ? 413 : 400, error.message)
+    }
+    if (typeof asked !== 'string') return await this.#send(request, user, asked, options.context)
+    if (request.method === 'GET') return await this.#resume(request, user, asked)
+    await this.stop(user, asked)
+    return new Response(null, { status: 204 })
+  }
+
+  /** Stops the running turn of a chat, and waits up to 10 s for its `onEnd`. */
+  async stop(user: string, chatId: string): Promise<void> {
+    const latest = await this.#latest(this.#keyOf(checkedName('user', user), checkedChatId(chatId)))
+    if (latest !== undefined) await this.#turns.stop(latest.id, 'the user stopped it')
+  }
+
+  /** Lets this process's running calls finish. Other processes go on with their turns. */
+  close(): Promise<void> {
+    return this.#turns.close()
+  }
+
+  async #send(request: Request, user: string, sent: Sent, context: unknown): Promise<Response> {
+    const [key, digest, answers] = [this.#keyOf(user, sent.chatId), shortDigest(sent), answeredIn(sent)]
+    const latest = await this.#latest(key)
+    // An approval names its turn, so that two tabs cannot run its tool twice.
+    const tags = answers.length === 0 ? [] : [`answers:${shortDigest(answers)}`]
+    let id = shortDigest([
+      key,
+      tags.length === 0 ? [digest, latest?.id] : answers.map((answer) => answer.id).sort(),
+    ])
+    const earlierId = tags.length > 0 ? id : latest?.request === digest ? latest.id : undefined
+    let earlier =
+      earlierId === undefined ? undefined : await this.turns.status(earlierId).catch(ifError('not-found'))
+    // `regenerate` repeats its request to get another answer, and so does a retry after a failure.
+    const isAnswered = earlier?.state === 'completed' && sent.body['trigger'] !== 'regenerate-message'
+    if (earlier !== undefined && (tags.length > 0 || earlier.state === 'running' || isAnswered))
+      id = earlier.id
+    else {
+      if (latest !== undefined && latest.id !== id)
+        await this.#turns.stop(latest.id, 'the user sent another message')
+      const isNew = await this.#turns.start(id, { ...sent, user, context }, { trace: activeTrace(), tags })
+      earlier = isNew ? undefined : await this.turns.status(id)
+    }
+    if (earlier !== undefined && earlier.tags?.[0] !== tags[0])
+      return refused(409, 'This approval already has another answer')
+    if (latest?.id !== id && (earlier?.state ?? 'running') === 'running')
+      await this.#setLatest(key, { id, request: digest, continues: continuedBy(sent.messages) !== undefined })
+    return this.#response(request, id, new ChatEncoder(messageIdOf(id, sent.messages)))
+  }
+
+  async #resume(request: Request, user: string, chatId: string): Promise<Response> {
+    const latest = await this.#latest(this.#keyOf(user, chatId))
+    const status = latest && (await this.turns.status(latest.id).catch(ifError('not-found')))
+    const isRecent = this.#althing.world.clock.wallMs() - (status?.endMs ?? Infinity) < resumeAfterEndMs
+    if (latest === undefined || status === undefined || !isRecent) return new Response(null, { status: 204 })
+    const messages = latest.continues ? (await this.#turns.request(latest.id)).messages : []
+    const { chunks = [] } = (await this.#turns.output(latest.id).read()) ?? {}
+    // A page that comes during the wait for a retry must hear of it.
+    const skipped = chunks.filter(isTransient).length - Number(chunks.at(-1)?.type === 'data-retry')
+    return this.#response(
+      request,
+      latest.id,
+      new ChatEncoder(messageIdOf(latest.id, messages), continuedBy(messages), skipped),
+    )
+  }
+
+  #response(request: Request, id: string, encoder: ChatEncoder): Response {
+    return this.#turns.output(id).response(request, { [ownEncoder]: encoder } as LiveResponseOptions)
+  }
+
+  #keyOf(user: string, chatId: string): string {
+    return `${chatsPrefix}${keySegment('name', this.turns.name)}/${shortDigest([user, chatId])}`
+  }
+
+  async #latest(key: string): Promise<Latest | undefined> {
+    const [stored] = await readKeys(this.#althing.raw, [key])
+    return stored && recordIn<Latest>(stored)
+  }
+
+  async #setLatest(key: string, latest: Latest): Promise<void> {
+    const { raw } = this.#althing
+    const { lease } = await raw.grantLease({ ttlMs: Math.max(2 * this.#turns.keepMs, 86_400_000) })
+    await raw.txn({ then: [putJson(key, latest, lease)] })
+  }
+}
+
+function chatIdIn({ url }: Request): string {
+  const [, segment] = /\/([^/]+)\/stream\/?$/.exec(new URL(url).pathname) ?? []
+  try {
+    return checkedChatId(decodeURIComponent(segment ?? ''))
+  } catch {
+    throw invalidArgument('path', new URL(url).pathname, "one that ends with the chat's id and /stream")
+  }
+}

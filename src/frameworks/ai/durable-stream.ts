@@ -1,0 +1,121 @@
+// There is one pipeline, and it is the application's (docs/decisions/0203-the-applications-stream-is-the-pages.md).
+import type { UIMessage, UIMessageChunk } from 'ai'
+import { passOf } from '../../blocks/workflows/engine/function-pass.ts'
+import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
+import { digestOf } from '../../core/block/digest.ts'
+import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { reject } from '../../core/retries/retry-errors.ts'
+import { checkOptions } from './durable-options.ts'
+import { type SdkSettings, telemetryOf } from './durable-settings.ts'
+import { PageStream } from './page-stream.ts'
+import { PipedSettings } from './piped-settings.ts'
+import type { AnswerStream, DurableStreamOptions, MakeDurable } from './stream-options.ts'
+import type { Pipe } from './turn.ts'
+import { continuedBy, messageOf } from './ui-message.ts'
+
+/**
+ * Sends your own UI message stream to a live stream, and returns its message. After a crash or a failed model call,
+ * `answer` runs again: stored calls return at once, and the page gets only what it lacks. `openChat` is built on it.
+ * @throws The error of a model call that has failed for good, or the text of any other `error` chunk.
+ *
+ * @example
+ * ```ts
+ * import { type LanguageModel, streamText, type UIMessageChunk } from 'ai'
+ * import { durableStream } from 'althing/ai'
+ * declare const model: LanguageModel
+ * const output = (id: string) => althing.bus.live<UIMessageChunk>(`answer/${id}`)
+ * althing.workflows.open('turn', (workflow, prompt: string) =>
+ *   durableStream(workflow, { live: output(workflow.id) }, (durable) =>
+ *     streamText({ ...durable({ model }), prompt }).toUIMessageStream(),
+ *   ), { output })
+ * ```
+ */
+export async function durableStream<Message extends UIMessage = UIMessage>(
+  workflow: WorkflowContext,
+  options: DurableStreamOptions,
+  answer: (durable: MakeDurable) => AnswerStream | PromiseLike<AnswerStream>,
+): Promise<Message> {
+  const chunks = await streamToPage(workflow, options, answer)
+  return (await messageOf(chunks, options.messages, messageIdOf(workflow.id, options.messages))) as Message
+}
+
+export function messageIdOf(runId: string, messages: readonly UIMessage[] | undefined): string {
+  return continuedBy(messages)?.id ?? digestOf(runId).slice(0, 16)
+}
+
+/** Resolves with all chunks of the message. */
+export async function streamToPage(
+  workflow: WorkflowContext,
+  options: DurableStreamOptions,
+  answer: (durable: MakeDurable) => AnswerStream | PromiseLike<AnswerStream>,
+): Promise<UIMessageChunk[]> {
+  const pass = checkedPass(workflow, options, answer)
+  const page = new PageStream(pass, options.live, options.onError)
+  pass.watchers.set(options.live.name, page)
+  let failure: unknown
+  const events = {
+    onAttempt: () => page.onAttempt(),
+    onReply: () => page.onReply(),
+    onFailure: (error: unknown) => void (failure = error),
+  }
+  try {
+    await page.load()
+    const stream = await answer(durableIn(workflow, { pass, ...events }))
+    if (!(Symbol.asyncIterator in Object(stream)))
+      throw invalidArgument(
+        'answer',
+        typeof stream,
+        'a function that returns a UI message stream, such as result.toUIMessageStream()',
+      )
+    const messageId = messageIdOf(workflow.id, options.messages)
+    for await (const chunk of stream) page.take(chunk, messageId)
+  } catch (error) {
+    pass.noteFailure(error)
+    throw failure ?? error
+  }
+  const { chunks } = page
+  if (page.hasError) throw failure ?? reject(chunks.find((chunk) => chunk.type === 'error')?.errorText ?? '')
+  return chunks
+}
+
+/** How many calls of the SDK each pass has made durable. */
+const callCounts = new WeakMap<object, number>()
+
+function durableIn(workflow: WorkflowContext, pipe: Omit<Pipe, 'prefix'>): MakeDurable {
+  const { pass } = pipe
+  return (given, limits = {}) => {
+    const settings = (given ?? {}) as unknown as SdkSettings & { readonly maxRetries?: number }
+    assertKnownOptions(limits, ['modelStep', 'toolSteps'])
+    checkOptions(limits, settings.tools)
+    const count = (callCounts.get(pass) ?? 0) + 1
+    callCounts.set(pass, count)
+    const attempts = settings.maxRetries === undefined ? undefined : settings.maxRetries + 1
+    const modelStep = { ...limits.modelStep, attempts: limits.modelStep?.attempts ?? attempts }
+    const turn = { ...limits, modelStep, workflow, pass, telemetry: telemetryOf(pass, settings) }
+    return new PipedSettings(turn, { ...pipe, prefix: count === 1 ? '' : `call ${count} ` }).of(
+      settings,
+    ) as never
+  }
+}
+
+function checkedPass(
+  workflow: WorkflowContext,
+  options: DurableStreamOptions,
+  answer: unknown,
+): Pipe['pass'] {
+  const pass = passOf(Object(workflow))
+  if (pass === undefined)
+    throw invalidArgument('workflow', typeof workflow, "the first argument of a workflow's function")
+  assertKnownOptions(options, ['live', 'messages', 'onError'])
+  if (typeof options?.live?.produce !== 'function')
+    throw invalidArgument('live', typeof options?.live, 'a stream from althing.bus.live')
+  for (const [field, value] of Object.entries({ answer, onError: options.onError ?? answer }))
+    if (typeof value !== 'function') throw invalidArgument(field, typeof value, 'a function')
+  if (pass.watchers.has(options.live.name))
+    throw refusal(
+      'invalid-argument',
+      'a live stream takes one durableStream; merge the answers with createUIMessageStream',
+    )
+  return pass
+}

@@ -1,0 +1,65 @@
+// Every call of a model becomes a step here, for `durable` and for `durableStream`.
+import type { RunningStep } from '../../blocks/workflows/engine/workflow-context.ts'
+import { isError } from '../../core/base/any-realm.ts'
+import { LinkedSignal } from '../../core/base/any-signal.ts'
+import { leafStep, withEffect } from '../../core/block/step-origin.ts'
+import { finalIfRefused, reject } from '../../core/retries/retry-errors.ts'
+import { thrownBy } from '../agents/tool-step.ts'
+import type { Request, StoredReply } from './model-reply.ts'
+import type { Turn } from './turn.ts'
+
+/** One real call. `request` has the step's idempotency key, and a signal that ends with the attempt. */
+export type ModelAttempt = (
+  step: RunningStep,
+  request: Request & { readonly abortSignal: AbortSignal },
+) => Promise<StoredReply>
+
+/** The steps are all named `model`, so that a deploy can change the model of turns in flight. */
+export async function modelStep(
+  turn: Turn,
+  request: Request,
+  isStreaming: boolean,
+  attempt: ModelAttempt,
+): Promise<StoredReply> {
+  const { workflow, pass, pipe } = turn
+  const report = turn.telemetry?.nextModelCall()
+  let failure: { readonly error: unknown } | undefined
+  const run = async (step: RunningStep): Promise<StoredReply> => {
+    const linked = new LinkedSignal([step.signal, request.abortSignal])
+    const headers = { 'idempotency-key': step.key, ...request.headers }
+    const call = () => attempt(step, { ...request, headers, abortSignal: linked.signal })
+    try {
+      const reply = await (report?.(call) ?? call())
+      return (pass?.storable(reply) ?? reply) as StoredReply
+    } catch (error) {
+      // The application's stream has had this attempt's words, and only a replay takes them back.
+      if (pipe !== undefined && failure === undefined) pipe.pass.spoiled += 1
+      failure = { error }
+      throw request.abortSignal?.aborted === true && isError(error) ? reject(error) : finalIfRefused(error)
+    } finally {
+      linked.abort()
+    }
+  }
+  const { silenceTimeout: _, attempts = pass?.attempts, timeout, ...limits } = turn.modelStep ?? {}
+  const options = {
+    ...limits,
+    attempts,
+    timeout: timeout ?? (isStreaming ? '1d' : undefined),
+    [leafStep]: true,
+  }
+  // A model changes nothing, unless its provider runs tools.
+  const hasEffects = request.tools?.some(({ type }) => type === 'provider') === true
+  try {
+    return await workflow.step(
+      `${pipe?.prefix ?? ''}model`,
+      run,
+      hasEffects ? options : withEffect('none', options),
+    )
+  } catch (error) {
+    if (pipe === undefined) throw error
+    if (failure !== undefined) pipe.pass.spoiled -= 1
+    pipe.onFailure(error)
+    // The application gets the provider's own error, as it does without Althing.
+    throw failure === undefined ? thrownBy(error) : failure.error
+  }
+}

@@ -1,0 +1,103 @@
+import type { UIMessageChunk as Chunk } from 'ai'
+import type { LiveStream } from '../../blocks/bus/live/live-stream.ts'
+import { maxAttemptBytes } from '../../blocks/bus/live/live-writer.ts'
+import type { FunctionPass, PassWatcher, Trouble } from '../../blocks/workflows/engine/function-pass.ts'
+import { housekeepingTimers } from '../../core/block/skipped-time.ts'
+import { failureKind } from '../../core/retries/failure-kind.ts'
+import { ReplayedOutput } from '../agents/replayed-output.ts'
+import { thrownBy } from '../agents/tool-step.ts'
+import type { DurableStreamOptions, RetryNotice } from './stream-options.ts'
+import { isData, joined, ShownChunks } from './shown-chunks.ts'
+import { shortened } from './turn.ts'
+
+/** Pictures and other large chunks leave this much of the stream to the text. */
+const reservedBytes = 2 * 1024 * 1024
+const largeBytes = 16 * 1024
+const usualErrorText = 'An error occurred.'
+
+const bytesOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value))
+
+/** Takes the application's stream of one pass to the page. */
+export class PageStream implements PassWatcher {
+  hasError = false
+  readonly #pass: FunctionPass
+  readonly #output: ReplayedOutput<Chunk>
+  readonly #onError: DurableStreamOptions['onError']
+  #shown = new ShownChunks([])
+  #messageId: string | undefined
+  #bytes = 0
+  #replies = 0
+  #hasNewData = false
+
+  constructor(pass: FunctionPass, live: LiveStream<Chunk>, onError: DurableStreamOptions['onError']) {
+    this.#pass = pass
+    this.#output = new ReplayedOutput(pass, live, joined)
+    this.#onError = onError
+  }
+
+  get chunks(): Chunk[] {
+    return this.#output.chunks
+  }
+
+  async load(): Promise<void> {
+    const stored = await this.#output.load()
+    this.#shown = new ShownChunks(stored)
+    const { chunks } = this.#shown
+    this.#messageId = chunks.find((chunk) => chunk.type === 'start')?.messageId
+    this.#bytes = bytesOf(chunks)
+    if (chunks.length < stored.length) this.#output.revise(chunks)
+  }
+
+  /** `messageId` is for a stream that names none. */
+  take(given: Chunk, messageId: string): void {
+    this.#pass.touch()
+    this.hasError ||= given.type === 'error'
+    const isDelta = given.type === 'text-delta' || given.type === 'reasoning-delta'
+    // The page gets JSON, as it does without Althing.
+    const plain = isDelta && !given.providerMetadata ? given : (JSON.parse(JSON.stringify(given)) as Chunk)
+    const chunk = this.#shown.rest(plain, this.#pass.hasRunSteps)
+    if (chunk === undefined) return
+    this.#hasNewData ||= isData(chunk)
+    if (chunk.type === 'start')
+      return this.#output.add({ ...chunk, messageId: (this.#messageId ??= chunk.messageId ?? messageId) })
+    const bytes = 'delta' in chunk ? 3 * chunk.delta.length : bytesOf(chunk)
+    const fits =
+      this.#bytes + bytes < maxAttemptBytes - (bytes > largeBytes ? reservedBytes : reservedBytes / 2)
+    const fitting = fits ? chunk : shortened(chunk, `the answer has no room for ${bytes} more bytes`)
+    if (fits) this.#bytes += bytes
+    if (fitting !== undefined) this.#output.add(fitting)
+  }
+
+  onReply(): void {
+    this.#replies += 1
+  }
+
+  onAttempt(): void {
+    if (this.#shown.retract(this.#replies)) this.#output.revise(this.#shown.chunks)
+  }
+
+  /** A finished step does not write its data parts again. */
+  async stepEnding(): Promise<void> {
+    await new Promise<void>((resolve) => housekeepingTimers(this.#pass.world).immediate(resolve))
+    if (this.#hasNewData) await this.#output.flush()
+  }
+
+  async resting(trouble: Trouble | undefined): Promise<void> {
+    if (trouble !== undefined && !this.hasError) this.#output.add(this.#noticeOf(trouble))
+    await this.#output.close()
+  }
+
+  /** An error chunk ends the page's response, so a retry is a transient data part. */
+  #noticeOf({ state, error: thrown, retryAtMs }: Trouble): Chunk {
+    const [error, kind] = [thrownBy(thrown), failureKind(thrown)]
+    let text = usualErrorText
+    try {
+      text = String(this.#onError?.(error, { state, kind }) ?? text)
+    } catch {
+      // The page must hear of the trouble all the same.
+    }
+    if (state !== 'retrying') return { type: 'error', errorText: text }
+    const data: RetryNotice = { text, kind, retryAtMs: retryAtMs ?? this.#pass.world.clock.wallMs() }
+    return { type: 'data-retry', transient: true, data }
+  }
+}

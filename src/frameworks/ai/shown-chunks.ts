@@ -1,0 +1,165 @@
+// A replay makes the application's stream again from its start, and the page must not get any of it twice.
+// Ids and times differ between passes, so a chunk is known by its kind and its place within its step.
+import type { UIMessageChunk as Chunk } from 'ai'
+import { digestOf } from '../../core/block/digest.ts'
+
+interface Entry {
+  readonly chunk: Chunk
+  /** How many steps had finished before it. */
+  readonly step: number
+  /** How much of it this pass has made again: characters of a delta, or else 1. */
+  matched: number
+}
+
+type Fields = Partial<Record<'id' | 'toolCallId' | 'delta' | 'inputTextDelta' | 'approvalId', string>>
+
+export const isData = ({ type }: Chunk): boolean => type.startsWith('data-')
+const textOf = (chunk: Chunk): string | undefined =>
+  (chunk as Fields).delta ?? (chunk as Fields).inputTextDelta
+const withText = (chunk: Chunk, text: string): Chunk =>
+  ({ ...chunk, ['delta' in chunk ? 'delta' : 'inputTextDelta']: text }) as Chunk
+
+/** Makes one chunk of two deltas of the same part. */
+export function joined(first: Chunk, second: Chunk): Chunk | undefined {
+  const [text, a, b] = [textOf(first), first as Fields, second as Fields]
+  const isSamePart = first.type === second.type && a.id === b.id && a.toolCallId === b.toolCallId
+  return text === undefined || !isSamePart
+    ? undefined
+    : withText({ ...first, ...second } as Chunk, text + textOf(second))
+}
+
+/** The chunks of earlier passes. */
+export class ShownChunks {
+  #entries: Entry[]
+  #byKey = new Map<string, Entry[]>()
+  /** The steps before this one are whole. */
+  #openStep = 0
+  /** The step of this pass. */
+  #step = 0
+  /** The ids that the page knows, by those of this pass. */
+  readonly #ids = new Map<string, string>()
+
+  constructor(chunks: readonly Chunk[]) {
+    let step = 0
+    this.#entries = separable(chunks).map((chunk) => ({
+      chunk,
+      matched: 0,
+      step: chunk.type === 'finish-step' ? step++ : step,
+    }))
+    this.#index()
+  }
+
+  get chunks(): Chunk[] {
+    return this.#entries.map(({ chunk }) => chunk)
+  }
+
+  /** Returns what the page lacks of a chunk. `hasRunSteps`: the chunk may come from a step, and not from a replay. */
+  rest(given: Chunk, hasRunSteps: boolean): Chunk | undefined {
+    const step = given.type === 'finish-step' ? this.#step++ : this.#step
+    if (this.#entries.length === 0) return given
+    const chunk = this.#withKnownId(given)
+    if (isData(chunk)) return this.#matchData(chunk, step, hasRunSteps) ? undefined : chunk
+    const entries = this.#byKey.get(keyOf(chunk, step)) ?? []
+    const text = textOf(chunk)
+    const isWhole = step < this.#openStep
+    if (text !== undefined) {
+      const rest = text.slice(consume(entries, text.length))
+      const isClosed = this.#byKey.has(
+        keyOf({ ...chunk, type: chunk.type.replace('delta', 'end') } as Chunk, step),
+      )
+      return isWhole || isClosed || (rest === '' && text !== '') ? undefined : withText(chunk, rest)
+    }
+    const entry = entries.find(({ matched }) => matched === 0)
+    if (entry !== undefined) this.#match(entry, given)
+    // After a restart from a tool's step, its result may differ.
+    if (chunk.type === 'tool-output-available' && chunk.preliminary !== true)
+      return entry !== undefined && digestOf(entry.chunk) === digestOf(chunk) ? undefined : chunk
+    return isWhole || (entry !== undefined && chunk.type !== 'message-metadata') ? undefined : chunk
+  }
+
+  /**
+   * Drops the words of an attempt that failed, after so many stored replies. Returns false if there were none.
+   * Data parts stay, since the steps that wrote them do not run again. So does the start of the step.
+   */
+  retract(replies: number): boolean {
+    const from = Math.min(replies, this.#openStep)
+    const before = this.#entries
+    this.#entries = before.flatMap((entry) => {
+      const { chunk, step, matched } = entry
+      const isStart = chunk.type === 'start' || (chunk.type === 'start-step' && step === from)
+      const text = textOf(chunk)
+      if (step < from || isStart || isData(chunk) || matched >= (text?.length ?? 1)) return entry
+      return matched === 0 ? [] : { ...entry, chunk: withText(chunk, (text as string).slice(0, matched)) }
+    })
+    this.#index()
+    return before.some((entry, at) => entry !== this.#entries[at])
+  }
+
+  #index(): void {
+    this.#byKey = new Map()
+    for (const entry of this.#entries) {
+      const key = keyOf(entry.chunk, entry.step)
+      if (this.#byKey.get(key)?.push(entry) === undefined) this.#byKey.set(key, [entry])
+    }
+    this.#openStep = this.#entries.filter(({ chunk }) => chunk.type === 'finish-step').length
+  }
+
+  /** Workflow code may write a part in another step than before, or with another id or time in it. */
+  #matchData(chunk: Chunk, step: number, hasRunSteps: boolean): boolean {
+    const isReplayed = step < this.#openStep || !hasRunSteps
+    const open = (this.#byKey.get(chunk.type) ?? []).filter(({ matched }) => matched === 0)
+    const text = JSON.stringify(chunk)
+    const entry =
+      open.find((each) => (isReplayed || each.step === step) && JSON.stringify(each.chunk) === text) ??
+      open.find((each) => isReplayed && each.step === step)
+    if (entry !== undefined) this.#match(entry, chunk)
+    return entry !== undefined
+  }
+
+  #match(entry: Entry, chunk: Chunk): void {
+    const [field, kind] = idOf(chunk)
+    const [own, known] = [(chunk as Fields)[field], (entry.chunk as Fields)[field]]
+    entry.matched = 1
+    if (own !== undefined && known !== undefined) this.#ids.set(`${kind} ${own}`, known)
+  }
+
+  #withKnownId(chunk: Chunk): Chunk {
+    const [field, kind] = idOf(chunk)
+    const key = `${kind} ${(chunk as Fields)[field]}`
+    if (chunk.type.endsWith('-start') && !isData(chunk)) this.#ids.delete(key)
+    return this.#ids.has(key) ? { ...chunk, [field]: this.#ids.get(key) } : chunk
+  }
+}
+
+function idOf(chunk: Chunk): readonly [field: 'id' | 'approvalId', kind: string] {
+  if ('approvalId' in chunk) return ['approvalId', 'approval']
+  return ['id', isData(chunk) ? chunk.type : chunk.type.replace(/-\w+$/, '')]
+}
+
+function keyOf(chunk: Chunk, step: number): string {
+  if (isData(chunk)) return chunk.type
+  const { id, toolCallId } = chunk as Fields
+  const part = toolCallId ?? (/-(delta|end)$/.test(chunk.type) ? id : '')
+  return `${step} ${chunk.type} ${part} ${'preliminary' in chunk && chunk.preliminary}`
+}
+
+/** Returns how many of the characters the entries had left. */
+function consume(entries: readonly Entry[], length: number): number {
+  let left = length
+  for (const entry of entries) {
+    const taken = Math.min(left, (textOf(entry.chunk) as string).length - entry.matched)
+    entry.matched += taken
+    if ((left -= taken) === 0) break
+  }
+  return length - left
+}
+
+/** A replay makes its errors again, if they still hold. The steps of merged streams overlap, and cannot be told apart. */
+function separable(chunks: readonly Chunk[]): Chunk[] {
+  let [open, cut] = [-1, Infinity]
+  for (const [at, { type }] of chunks.entries()) {
+    if (type === 'start-step' && open !== -1) cut = Math.min(cut, open)
+    if (type === 'start-step' || type === 'finish-step') open = type === 'start-step' ? at : -1
+  }
+  return chunks.filter((chunk, at) => chunk.type !== 'error' && (at <= cut || isData(chunk)))
+}

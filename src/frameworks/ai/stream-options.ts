@@ -1,0 +1,56 @@
+import type { UIMessage, UIMessageChunk } from 'ai'
+import type { LiveStream } from '../../blocks/bus/live/live-stream.ts'
+import type { WorkflowStepOptions } from '../../blocks/workflows/engine/workflow-context.ts'
+import type { FailureKind } from '../../core/retries/failure-kind.ts'
+import type { ModelStepOptions } from './durable-options.ts'
+
+/** Limits for the steps of one call of the AI SDK. */
+export interface CallLimits {
+  /** Options for each model call. Default: 10 attempts, or one more than the call's `maxRetries`. */
+  readonly modelStep?: ModelStepOptions
+  /** Options for the steps of each tool, by its name. Default: one attempt, as in the SDK. */
+  readonly toolSteps?: Readonly<Record<string, WorkflowStepOptions>>
+}
+
+/**
+ * Returns the settings for `streamText`, `generateText` or `ToolLoopAgent`. Each model call and tool call becomes a
+ * step, and each callback runs once.
+ */
+export type MakeDurable = <Settings extends { readonly model: unknown }>(
+  settings: Settings,
+  limits?: CallLimits,
+) => Settings
+
+/** The stream for the page, as `toUIMessageStream` and `createUIMessageStream` return it. */
+export type AnswerStream = ReadableStream<UIMessageChunk> | AsyncIterable<UIMessageChunk>
+
+/** What has become of a turn after an error. */
+export interface TurnTrouble {
+  /** `retrying`: it goes on by itself. `parked`: it waits for a fix, such as a new API key. */
+  readonly state: 'retrying' | 'parked' | 'failed'
+  /** Why the call failed, in terms that are safe to show. */
+  readonly kind: FailureKind
+}
+
+/** The data of the transient part `data-retry`, which `useChat` passes to `onData`. */
+export interface RetryNotice {
+  /** The result of `onError`. */
+  readonly text: string
+  /** Why the call failed. */
+  readonly kind: FailureKind
+  /** The time of the next attempt, in Unix milliseconds. */
+  readonly retryAtMs: number
+}
+
+/** Options for {@link durableStream}. */
+export interface DurableStreamOptions {
+  /** Gets the stream's chunks, and no others. Pass the workflow's `output`. */
+  readonly live: LiveStream<UIMessageChunk>
+  /** The conversation. If it ends with the assistant's message, the stream continues that one. Default: none. */
+  readonly messages?: readonly UIMessage[]
+  /**
+   * Returns the text that the page gets for a retry, a parked turn, or an error outside your stream.
+   * Default: `'An error occurred.'`
+   */
+  readonly onError?: ((error: unknown, trouble: TurnTrouble) => string) | undefined
+}

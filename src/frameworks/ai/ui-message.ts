@@ -1,0 +1,107 @@
+// Converts between a message of `useChat` and its chunks.
+import {
+  createUIMessageStream,
+  getToolName,
+  isToolUIPart,
+  type UIMessage,
+  type UIMessageChunk as Chunk,
+} from 'ai'
+import { joined } from './shown-chunks.ts'
+
+type Part = UIMessage['parts'][number]
+type ToolPart = Extract<Part, { toolCallId: string }>
+
+/** The message that a turn adds to, after an approval or a tool of the browser. */
+export function continuedBy(messages: readonly UIMessage[] = []): UIMessage | undefined {
+  const last = messages.at(-1)
+  return last?.role === 'assistant' ? last : undefined
+}
+
+/** The message that the page has after these chunks. The SDK builds it. */
+export async function messageOf(
+  chunks: readonly Chunk[],
+  messages: readonly UIMessage[] | undefined,
+  id: string,
+): Promise<UIMessage> {
+  const few: Chunk[] = []
+  for (const chunk of chunks) {
+    const both = few.length === 0 ? undefined : joined(few.at(-1) as Chunk, chunk)
+    if (both !== undefined) few.pop()
+    if (chunk.type !== 'error') few.push(both ?? chunk)
+  }
+  let message: UIMessage | undefined
+  await createUIMessageStream({
+    originalMessages: messages?.slice(-1),
+    generateId: () => id,
+    // The SDK changes a data part in place.
+    execute: ({ writer }) => few.forEach((chunk) => writer.write({ ...chunk })),
+    onEnd: ({ responseMessage }) => void (message = responseMessage),
+  }).pipeTo(new WritableStream())
+  return JSON.parse(JSON.stringify(message)) as UIMessage
+}
+
+/** A page that resumes starts with an empty message, so it needs the parts that the turn continues. */
+export function chunksOf({ id, metadata, parts }: UIMessage): Chunk[] {
+  return [{ type: 'start', messageId: id, messageMetadata: metadata }, ...parts.flatMap(chunksOfPart)]
+}
+
+function chunksOfPart(part: Part, at: number): Chunk[] {
+  if (isToolUIPart(part)) return chunksOfTool(part)
+  if (part.type === 'step-start') return [{ type: 'start-step' }]
+  if (part.type !== 'text' && part.type !== 'reasoning') return [part as Chunk]
+  const { type, text, state: _, ...fields } = part
+  const id = ('id' in part && part.id) || `earlier-${at}`
+  return [
+    { type: `${type}-start`, id },
+    { type: `${type}-delta`, id, delta: text },
+    { ...fields, type: `${type}-end`, id },
+  ]
+}
+
+function chunksOfTool(part: ToolPart): Chunk[] {
+  const { toolCallId, input, approval, providerExecuted, title, toolMetadata, state } = part
+  const shared = {
+    toolCallId,
+    providerExecuted,
+    toolMetadata,
+    dynamic: part.type === 'dynamic-tool' || undefined,
+  }
+  const call = { ...shared, title, toolName: getToolName(part), providerMetadata: part.callProviderMetadata }
+  const result = {
+    ...shared,
+    providerMetadata: 'resultProviderMetadata' in part ? part.resultProviderMetadata : undefined,
+  }
+  // With `tool-input-available`, the page would run a tool of its own again.
+  const chunks: Chunk[] =
+    state === 'output-available' || state === 'output-error'
+      ? [
+          { type: 'tool-input-start', ...call },
+          { type: 'tool-input-error', ...shared, toolName: call.toolName, input, errorText: '' },
+        ]
+      : [{ type: 'tool-input-available', ...call, input }]
+  if (approval !== undefined) {
+    const {
+      id: approvalId,
+      approved,
+      reason,
+      requestReason,
+      descriptor: approvalDescriptor,
+      ...rest
+    } = approval
+    chunks.push({
+      ...rest,
+      type: 'tool-approval-request',
+      toolCallId,
+      approvalId,
+      approvalDescriptor,
+      reason: requestReason,
+    })
+    if (approved !== undefined) chunks.push({ type: 'tool-approval-response', approvalId, approved, reason })
+  }
+  if (state === 'output-available')
+    chunks.push({ type: 'tool-output-available', ...result, output: part.output ?? null })
+  if (state === 'output-error')
+    chunks.push({ type: 'tool-output-error', ...result, errorText: part.errorText })
+  if (state === 'output-denied') chunks.push({ type: 'tool-output-denied', toolCallId })
+  return chunks
+}
