@@ -49,7 +49,9 @@ export class ChatEncoder implements LiveEncoder {
   }
 
   #end(chunk: UIMessageChunk): string {
+    const rewound = this.#encoder.rewind()
+    if (this.isOver) return rewound
     this.#encoder.isOver = true
-    return `${lineOf(chunk)}data: [DONE]\n\n`
+    return `${rewound}${lineOf(chunk)}data: [DONE]\n\n`
   }
 }

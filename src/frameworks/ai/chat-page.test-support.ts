@@ -14,7 +14,8 @@ export class ChatPage extends AbstractChat<UIMessage> {
       snapshot: structuredClone,
       pushMessage: (message) => void (state.messages = [...state.messages, structuredClone(message)]),
       popMessage: () => void (state.messages = state.messages.slice(0, -1)),
-      replaceMessage: (at, message) => void (state.messages = state.messages.with(at, structuredClone(message))),
+      replaceMessage: (at, message) =>
+        void (state.messages = state.messages.with(at, structuredClone(message))),
     }
     super({ id: 'chat-1', ...init, state, transport })
   }

@@ -60,7 +60,7 @@ export class UiMessageEncoder {
     const hash = textHash(line)
     let text = this.#messageId === undefined ? this.#chunk({ type: 'start' }) : ''
     if (this.#shown[this.#position] !== hash) {
-      text += this.#rewind()
+      text += this.rewind()
       if (this.isOver) return text
       text += line
       this.#shown.push(hash)
@@ -72,7 +72,7 @@ export class UiMessageEncoder {
   }
 
   /** The protocol cannot take back more than one step, so the client then has to resume. */
-  #rewind(): string {
+  rewind(): string {
     if (this.#position === this.#shown.length) return ''
     if (this.#position < this.#stepStart) return this.close()
     this.#shown.length = this.#position
@@ -81,7 +81,7 @@ export class UiMessageEncoder {
 
   #end(error: string | undefined): string {
     if (error !== undefined) return lineOf({ type: 'finish', finishReason: 'error' }) + this.close(error)
-    const text = this.#rewind()
+    const text = this.rewind()
     if (this.isOver) return text
     this.isOver = true
     return `${text}${lineOf({ type: 'finish', finishReason: 'stop', ...this.#finish })}data: [DONE]\n\n`

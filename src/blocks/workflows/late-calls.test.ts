@@ -1,0 +1,47 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, onTestFinished, test } from 'vitest'
+import { createDeferred } from '../../core/base/deferred.ts'
+import { open } from '../althing.ts'
+
+async function opened() {
+  const althing = await open('memory:', { compatibility: '0.6', logger: { log() {} } })
+  onTestFinished(() => althing.close())
+  return althing.workflows
+}
+
+test('a call after a timer, beside a running step, is no nested call, and a replay waits for it', async () => {
+  const [workflows, late] = [await opened(), createDeferred<void>()]
+  let lateRuns = 0
+  const runs = workflows.open('run', async (workflow) => {
+    const work = async ({ attempt }: { attempt: number }) => {
+      await late.promise
+      if (attempt === 1) throw new Error('try again')
+      return 'slow'
+    }
+    const slow = workflow.step('slow', work, { backoff: { first: 200 } })
+    await sleep(30)
+    return [await workflow.step('late', () => (late.resolve(), ++lateRuns)), await slow]
+  })
+  expect(await runs.run(null)).toEqual([1, 'slow'])
+})
+
+test('a nested call names its own step, whatever runs beside it', async () => {
+  const [workflows, never] = [await opened(), createDeferred<void>()]
+  const runs = workflows.open('run', (workflow) =>
+    Promise.all([
+      workflow.step('beside', () => never.promise),
+      workflow.step('outer', async () => {
+        await sleep(5)
+        try {
+          return await workflow.step('inner', () => 1)
+        } finally {
+          never.resolve()
+        }
+      }),
+    ]),
+  )
+  const { id } = await runs.start(null)
+  await expect
+    .poll(async () => (await runs.status(id)).parked)
+    .toContain('"inner" was called inside step "outer",')
+})
