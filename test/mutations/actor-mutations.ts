@@ -49,7 +49,7 @@ export const actorMutations: readonly Mutation[] = [
   {
     ...writer,
     name: 'actor-keeps-a-tell-that-it-carried-out',
-    find: 'write.put(request.mailKey as string, undefined)',
+    find: 'write.put(mailKey, undefined)',
     replace: 'void write',
     source: 'a message must be removed in the transaction of its effect',
     expected: ['effects-once'],
