@@ -56,6 +56,7 @@ describe('the overview of queues', () => {
         data: 'rejected',
         failure: { reason: 'rejected', message: 'never', stack: expect.stringContaining('never') },
       })
+      await queue.cancel('active')
       await worker.close()
     })
   })

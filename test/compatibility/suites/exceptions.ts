@@ -293,6 +293,12 @@ export const exceptions: readonly Exception[] = [
     ),
     accepts: 'Inputs and results of up to 16 MiB.',
   },
+  {
+    releases: ['9cfd5c5f'],
+    file: 'holders/holders.test.ts',
+    tests: ['moves jobs and steps, but no lock', 'moves nothing after a restart of the server'],
+    corrects: 'A lost connection moved running work without firing its signal, so two workers ran it.',
+  },
 ]
 
 export function exceptionFor(commit: string, outcome: Outcome): Exception | undefined {
