@@ -36,6 +36,8 @@ export interface Program {
   readonly repairs: readonly { readonly type: 'replay' | 'drop'; readonly atMs: number }[]
   /** The store is away from this time on, for as long as `maxOutage` allows. */
   readonly outageAtMs: number | undefined
+  /** Then a death is proved at once. Otherwise a call may have to outwait a lease, so `maxOutage` is off. */
+  readonly hostsShareMachine: boolean
   readonly steps: readonly (Action & { readonly atMs: number })[]
 }
 
@@ -80,6 +82,7 @@ export class ProgramGenerator {
         type: random.pick(['replay', 'drop'] as const),
         atMs: random.integer(50, 1_500),
       })),
+      hostsShareMachine: random.chance(0.5),
     }
   }
 

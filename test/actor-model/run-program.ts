@@ -1,5 +1,6 @@
 import type { ActorHost, ActorService } from '../../src/blocks/actors/index.ts'
 import { clientOn } from '../../src/blocks/althing.ts'
+import { isAtLeast } from '../../src/core/contracts/compatibility.ts'
 import { ifError } from '../../src/core/contracts/errors.ts'
 import type { Store } from '../../src/core/contracts/store.ts'
 import type { World } from '../../src/core/contracts/world.ts'
@@ -26,7 +27,7 @@ interface Machine {
   readonly host: Promise<ActorHost>
 }
 
-const horizonMs = 180_000
+const horizonMs = 60_000
 const nameOf = ({ input }: { input: string }): string => /w\d+/.exec(input)?.[0] ?? input
 const messageOf = (error: unknown): string => (error as Error).message
 
@@ -133,7 +134,8 @@ class Scene {
     const onTxn = () => this.#onTxn.get(host)?.()
     const [store, home] = stores.map((each) => distantStore(each, given, onTxn, isAway)) as [Store, Store]
     const compatibility = program.settings[this.#opened++ % program.settings.length]
-    const options = { compatibility, maxOutage: program.outageAtMs && outageMs }
+    const calm = program.hostsShareMachine || !isAtLeast(compatibility, '0.5') ? undefined : 0
+    const options = { compatibility, maxOutage: program.outageAtMs === undefined ? calm : outageMs }
     const engine = { store, world: given }
     const parts = build.isEarlier ? engine : clientOn(engine, 'althing', options).parts
     const { world } = parts
@@ -189,11 +191,13 @@ class Scene {
   }
 
   #join(): Promise<ActorHost> {
-    const { simulation } = this.#setting
+    const { simulation, program } = this.#setting
     const name = `host${simulation.processes.length}`
     let started: (host: ActorHost) => void
     const host = new Promise<ActorHost>((resolve) => (started = resolve))
-    const process = simulation.process(name, async (world) => started(await this.#open(name, world).host()))
+    const process = simulation.process(name, async (world) => started(await this.#open(name, world).host()), {
+      host: program.hostsShareMachine ? 'hosts' : name,
+    })
     this.#machines.push({ process, host })
     return host
   }

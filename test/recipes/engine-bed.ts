@@ -6,6 +6,7 @@ import { MortalWorld } from './mortal-world.ts'
 import type { Link, Place } from './place.ts'
 import { SlowTime } from './slow-time.ts'
 import { slack } from '../engines/slack.ts'
+import { compatibility, opened } from './app.ts'
 
 /** Real servers and real connections are late by so much, whatever the engine. */
 const latenessMs = 5_000
@@ -31,7 +32,7 @@ export class EngineBed implements Bed {
   #fail: (error: unknown) => void = () => undefined
 
   constructor(world: World, place: Place, accept: readonly Guarantee[]) {
-    this.#world = world
+    this.#world = { ...world, compatibility }
     this.#time = new SlowTime(world, slack)
     this.#place = place
     this.#accept = accept
@@ -55,7 +56,7 @@ export class EngineBed implements Bed {
     const run = async (): Promise<void> => {
       const { store } = await ready
       if (!mortal.isDead)
-        await main({ world: mortal.world, store: this.#time.store(store), accept: this.#accept })
+        await main(opened({ world: mortal.world, store: this.#time.store(store), accept: this.#accept }))
     }
     void run().catch((error: unknown) => {
       if (!mortal.isDead) this.#fail(error)
@@ -98,9 +99,9 @@ export class EngineBed implements Bed {
 }
 
 async function closed({ ready }: Program): Promise<void> {
-  const opened = await ready.catch(() => undefined)
-  if (opened === undefined) return
-  opened.link.cut()
-  await opened.link.close()
-  await opened.store.close().catch(() => undefined)
+  const connected = await ready.catch(() => undefined)
+  if (connected === undefined) return
+  connected.link.cut()
+  await connected.link.close()
+  await connected.store.close().catch(() => undefined)
 }

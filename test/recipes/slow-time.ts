@@ -1,7 +1,7 @@
 import { isAlthingError } from '../../src/core/contracts/errors.ts'
 import type { JobCommand, JobStore, Rate } from '../../src/core/contracts/job-store.ts'
 import type { PlainKeys } from '../../src/core/contracts/plain-keys.ts'
-import type { CallOptions, LeaseGrant, Store } from '../../src/core/contracts/store.ts'
+import { type CallOptions, type LeaseGrant, type Store, storeLimits } from '../../src/core/contracts/store.ts'
 import type { Clock, Timers, World } from '../../src/core/contracts/world.ts'
 import { overriding } from '../../src/core/block/test-bed.test-support.ts'
 
@@ -92,6 +92,8 @@ export class SlowTime {
   store(store: Store): Store {
     const patient = <Options extends CallOptions>(options?: Options): Options =>
       ({ ...options, timeoutMs: (options?.timeoutMs ?? timeoutMs) * this.#slowness }) as Options
+    const { leaseTtlMsMax } = storeLimits
+    const longer = (ttlMs: number): number => Math.min(ttlMs * this.#slowness, Math.max(ttlMs, leaseTtlMsMax))
     const told = <Grant extends LeaseGrant>(grant: Grant): Grant => ({
       ...grant,
       ttlMs: grant.ttlMs / this.#slowness,
@@ -100,7 +102,7 @@ export class SlowTime {
       range: (request, options) => store.range(request, patient(options)),
       txn: (request, options) => store.txn(request, patient(options)),
       grantLease: async ({ ttlMs }, options) =>
-        told(await store.grantLease({ ttlMs: ttlMs * this.#slowness }, patient(options))),
+        told(await store.grantLease({ ttlMs: longer(ttlMs) }, patient(options))),
       keepLeaseAlive: async (lease, options) => told(await store.keepLeaseAlive(lease, patient(options))),
       ...(store.keepLeasesAlive && {
         keepLeasesAlive: async (leases, options) => {

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { keeps } from '../../core/contracts/compatibility.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import {
   type App,
@@ -154,7 +155,8 @@ test('a process that hears nothing serves no value from before for longer than m
     await eventually(app.world, () => expect(seen.at(-1)?.name).toBe('ada'))
     const heal = bed.isolate('reader')
     await users.set('ada', { name: 'augusta' })
-    await eventually(app.world, () => expect(seen.at(-1)?.name).toBe('failed'))
+    const alone = keeps(app.world, 'cache-outages') ? 'failed' : undefined
+    await eventually(app.world, () => expect(seen.at(-1)?.name).toBe(alone))
     heal()
     await eventually(app.world, () => expect(seen.at(-1)?.name).toBe('augusta'))
   }))
@@ -356,7 +358,8 @@ test('refuses bad input by its name', () =>
     await expect(users.get('')).rejects.toMatchObject(bad)
     await expect(users.set('ada', Number.NaN)).rejects.toMatchObject(bad)
     await expect(users.set('ada', ada, { tags: [''] })).rejects.toMatchObject(bad)
-    await expect(users.getOrLoad('ada', () => new Map())).rejects.toMatchObject(bad)
+    const unstorable = keeps(app.world, 'kept-types') ? new Map() : Number.NaN
+    await expect(users.getOrLoad('ada', () => unstorable)).rejects.toMatchObject(bad)
     await expect(users.warm(['ada'])).rejects.toMatchObject(bad)
     await caches.close()
     await expect(users.get('ada')).rejects.toMatchObject({ code: 'closed' })
