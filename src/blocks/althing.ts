@@ -75,7 +75,8 @@ export interface OpenOptions extends EngineOptions {
   readonly maxStall?: Duration
   /**
    * How long the store may be unreachable, up to an hour, without running jobs, workflow steps and actor methods
-   * being repeated. In return, the work of a lost machine waits for up to twice this time plus 5 seconds.
+   * being repeated. In return, the work of a lost machine waits a little longer than this: 40 seconds by default with
+   * `compatibility: '0.7'`, and otherwise twice this time plus 5 seconds.
    * `memory:` and `file:` have no outages, and ignore it. Default: `'30s'` with `compatibility: '0.5'`, where 0
    * turns it off. Otherwise a few seconds, depending on each block's `ttl`.
    */
