@@ -43,7 +43,7 @@ await orders.signal('8', 'packed')
 await assert.rejects(orders.result('8'), /unknown address/)
 
 const query = { key: 'customer-42', state: 'failed', order: 'newest', limit: 20 } as const
-const { transactions: failed } = await althing.workflows.search(query)
+const { runs: failed } = await althing.workflows.search(query)
 assert.equal(failed[0]?.id, '8')
 
 isFixed = true
