@@ -80,7 +80,7 @@ describe.concurrent.each([
   { name: 'PostgreSQL', lacks: postgresUnavailable(), start: () => PostgresServer.start(), place: 'schema' },
   { name: 'Redis', lacks: redisUnavailable(), start: () => RedisServer.start(syncsAlways), place: 'prefix' },
 ])('on $name', ({ lacks, start, place }) => {
-  if (lacks !== undefined || lacksContainers) return void test.skip(lacks ?? 'needs unshare')
+  if (lacks !== undefined || lacksContainers) return test.skip(lacks ?? 'needs unshare')
   let server: PostgresServer | RedisServer
   beforeAll(async () => {
     server = await start()

@@ -51,7 +51,10 @@ export class Holders {
    */
   add(lease: KeptLease, options: CallOptions): Promise<void> | undefined {
     if (!this.endsWithProcess || isEntryLease in options) return undefined
-    if (lease.ttlMs <= shortTtlMs) return void this.#announcer?.add(lease)
+    if (lease.ttlMs <= shortTtlMs) {
+      this.#announcer?.add(lease)
+      return undefined
+    }
     const marked = this.#announcer?.addNow(lease)
     return (
       marked && untilAborted(settledWithin(this.#parts.world, marked, markMs), options.signal).then(() => {})
