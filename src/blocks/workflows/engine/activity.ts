@@ -176,8 +176,9 @@ export class Activity {
   async #fail(error: unknown, lateCommit: AttemptFailure['lateCommit']): Promise<void> {
     const [execution, step, work] = [this.#execution, this.#step, this.#work]
     const { lifecycle, scheduler, definition, record, world } = execution
-    const { isOpenEnded } = this.#options
-    const usual = !this.#isPatient ? pauses : isOpenEnded ? openEndedPauses : patientRetries.backoff
+    // Work that must succeed has more attempts, and keeps short pauses so that it parks within minutes.
+    const isPatient = work === step && record.isFinal !== true && execution.rules.isPatient
+    const usual = isPatient ? patientRetries.backoff : pauses
     const { attempts = Infinity, backoff = usual, waitMs, retryForMs = Infinity, shutOut } = this.#options
     const refused = execution.rules.waitsWhenRefused ? refusalIn(error) : undefined
     const wait = refusalWait(world, refused, { maxAttempts: attempts, refusedSinceMs: work.refusedSinceMs })
@@ -189,8 +190,9 @@ export class Activity {
     if (wish.hold !== undefined) warnOnce('ALTHING_UNKNOWN_OPTION', 'step hold', noHold)
     const isLate = isSpent || ageMs >= (waitMs ?? Infinity)
     const { parkAfter, retriesParked } = definition
-    const limit = isLate ? { attempts: 1 } : { attempts, isOpenEnded }
-    const policy = { ...limit, backoff, parkAfter, retriesParked }
+    const isOpenEnded = this.#options.isOpenEnded === true && !isLate
+    const pace = isOpenEnded && backoff === patientRetries.backoff ? openEndedPauses : backoff
+    const policy = { attempts: isLate ? 1 : attempts, isOpenEnded, backoff: pace, parkAfter, retriesParked }
     const cause = storedError(execution.setting, error)
     const failure = { ...execution.failureOf(error), cause, isLimit: isLimitError(error) }
     const isInferred = wishOf(error).reason === undefined
@@ -212,18 +214,12 @@ export class Activity {
       const { name: workflow, id } = placeOf(execution.journal.path)
       return definition.refusals?.waits('a step', { workflow, id, step: step.name, error: failure.error })
     }
-    this.#log(verdict, error)
+    this.#log(verdict, error, isPatient)
   }
 
-  /** Work that must succeed has more attempts, and keeps short pauses so that it parks within minutes. */
-  get #isPatient(): boolean {
-    const { record, rules } = this.#execution
-    return this.#work === this.#step && record.isFinal !== true && rules.isPatient
-  }
-
-  #log(verdict: Verdict, error: unknown): void {
+  #log(verdict: Verdict, error: unknown, isPatient: boolean): void {
     const [execution, step, work] = [this.#execution, this.#step, this.#work]
-    const hint = this.#isPatient && verdict === 'retrying' && firstFailureHint(work.attempts)
+    const hint = isPatient && verdict === 'retrying' && firstFailureHint(work.attempts)
     const message = work === step ? 'a workflow step failed' : 'a workflow compensation failed'
     // The function may catch it. If it does not, the run logs the error.
     const mayBeCaught = work.state === 'failed' && execution.rules.keepsFailures
