@@ -1,27 +1,19 @@
 import { open } from 'althing'
-import { retryAfter } from 'althing/messaging'
 
 const althing = await open('memory:', { compatibility: '0.7' })
-const callModel = async (prompt: string, _signal: AbortSignal) =>
-  Response.json({ text: `Re: ${prompt}`, tokens: 1_250 })
+const callModel = async (prompt: string, _signal: AbortSignal) => ({ text: `Re: ${prompt}`, tokens: 1_250 })
 
-const budget = althing.resilience.limit('model', { calls: 90_000, every: '1m', shared: true })
+const budget = althing.resilience.budget('model', { tokens: 90_000, requests: 500, every: '1m' })
 const prompts = althing.queues.open<string, string>('prompts')
 
-prompts.process(async (job) => {
-  const reservation = await budget.reserve(4_000)
-  if (reservation.waitMs > 0) throw retryAfter(reservation.waitMs, 'over budget', { counts: false })
+prompts.process((job) =>
+  budget.run({ tokens: 4_000, during: job }, async (call) => {
+    const answer = await callModel(job.data, job.signal)
+    call.used(answer.tokens)
+    return answer.text
+  }),
+)
 
-  const response = await callModel(job.data, job.signal)
-  if (response.status === 429) {
-    await reservation.settle(0)
-    throw retryAfter(response.headers, 'rate limited', { counts: false, hold: 'queue' })
-  }
-  const answer = (await response.json()) as { text: string; tokens: number }
-  await reservation.settle(answer.tokens)
-  return answer.text
-})
-
-console.log(await (await prompts.add('Hello')).result())
+console.log(await (await prompts.add('Hello', { key: 'ada' })).result())
 console.log(await althing.drain({ grace: '2m' }))
 await althing.close()

@@ -254,7 +254,7 @@ export const serviceMutations: readonly Mutation[] = [
   {
     name: 'budget-serves-small-calls-first',
     file: 'blocks/resilience/budgets/fair-queue.ts',
-    find: 'lane.served += item.weight',
+    find: 'lane.served += this.#weightOf(item)',
     replace: 'lane.served += 0',
     source: 'shortest job first: a stream of small calls starves a large one',
     expected: ['budget-starvation'],

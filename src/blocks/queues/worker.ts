@@ -20,7 +20,8 @@ import { mayHaveStarted, recordedStart, recorderSuffix } from './claims/last-att
 import { afterCrash, crashVerdict, isSuspect, runAlone } from './crashing-jobs.ts'
 import { isOfWorkflow } from './queue-keys.ts'
 import { SilentJobs } from './silent-jobs.ts'
-import { ActiveDelivery, type ActiveJob, type Delivery } from './delivery.ts'
+import { ActiveDelivery, type ActiveJob, type Delivery, type WaitOf } from './delivery.ts'
+import { JobWaits } from './job-waits.ts'
 import { sendNotice } from './endings.ts'
 import type { JobBatches } from './job-batches.ts'
 import { JobDependencies } from './job-dependencies.ts'
@@ -110,6 +111,9 @@ export class JobWorker<Payload = unknown> {
   readonly #repeats: SeenRepeats = new Map()
   readonly #recordsLastStarts: boolean
   #isDraining = false
+  #slots: number
+  /** Made by the first handler that uses a budget. */
+  #waits: JobWaits | undefined
   #silent: SilentJobs | undefined
   /** One for each lease that this worker has had. */
   readonly #names = new Set<string>()
@@ -122,6 +126,7 @@ export class JobWorker<Payload = unknown> {
     this.#refusals = new RefusalLog(link.world)
     this.#handler = handler
     this.#options = options
+    this.#slots = options.concurrency
     this.#interop = new WorkerInterop(parts)
     const sizesClaims = options.sizesClaims === true && settings.attempts > 1 && !hasLimits(settings)
     this.#recordsLastStarts = sizesClaims || (options.prefetch > 0 && !keeps(link.world, 'sized-claims'))
@@ -153,7 +158,7 @@ export class JobWorker<Payload = unknown> {
       onLook: (status) => {
         this.#upkeep?.(status)
         this.#interop.look(status)
-        this.#silent?.look(this.#loop.running)
+        this.#silent?.look(this.#loop.running, (claim) => this.#waits?.slots.isWaiting(claim) === true)
       },
     })
     options.batches?.control((slots) => this.#setSlots(slots))
@@ -184,6 +189,7 @@ export class JobWorker<Payload = unknown> {
     if (!this.#isDraining) void this.#loop.drain()
     this.#isDraining = true
     this.#options.batches?.drain()
+    this.#waits?.slots.drain()
     await keepingAlive(this.#link.world, untilAborted(this.closed, options.signal))
   }
 
@@ -207,7 +213,18 @@ export class JobWorker<Payload = unknown> {
   }
 
   #setSlots(jobs: number): void {
-    if (!this.#isDraining) this.#loop.setConcurrency(jobs)
+    this.#slots = jobs
+    this.#waits?.slots.admit()
+    if (!this.#isDraining) this.#loop.setConcurrency(jobs && jobs + (this.#waits?.slots.count ?? 0))
+  }
+
+  readonly #waitOf: WaitOf = (claim, delivery) => {
+    if (this.#options.batches !== undefined) return undefined
+    const load = () => ({ concurrency: this.#slots, running: this.#loop.active })
+    this.#waits ??= new JobWaits(this.#link.world.clock, load, () => this.#setSlots(this.#slots))
+    if (this.#isDraining) this.#waits.slots.drain()
+    const { isPatient, attempts } = this.#retries(claim.job)
+    return this.#waits.of(claim, delivery, isPatient && attempts > 1)
   }
 
   /**
@@ -283,7 +300,7 @@ export class JobWorker<Payload = unknown> {
     if (link.holds.mayApply(claim.job) && (await postponeIfHeld(link, claim, this.#settings))) return
     let delivery: ActiveDelivery<Payload>
     try {
-      delivery = new ActiveDelivery(link, claim, this.#settings)
+      delivery = new ActiveDelivery(link, claim, this.#settings, this.#waitOf)
     } catch (error) {
       await claim.end((job) =>
         this.#logged(death(link, job, failureFrom(error, job.worker, link.world)), error),
@@ -320,6 +337,8 @@ export class JobWorker<Payload = unknown> {
         'could not store the outcome of a job; it will be delivered again',
         fields,
       )
+    } finally {
+      this.#waits?.slots.admit()
     }
   }
 
@@ -486,8 +505,11 @@ export class JobWorker<Payload = unknown> {
     }
     const ended = work.then(done, done)
     const leftMs = (): number => Math.max(0, delivery.endMs - world.clock.monotonicMs())
-    do await settledWithin(world, work, leftMs(), false)
-    while (!isDone && leftMs() > 0)
+    do {
+      await settledWithin(world, work, leftMs(), false)
+      const waiting = isDone ? undefined : this.#waits?.untilOver(claim)
+      if (waiting !== undefined) await Promise.race([waiting, ended])
+    } while (!isDone && leftMs() > 0)
     if (isDone) return await work
     const late = new AlthingError('timeout', `the handler took longer than ${this.#options.timeoutMs} ms`, {
       outcome: 'none',

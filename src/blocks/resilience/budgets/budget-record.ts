@@ -17,6 +17,8 @@ export interface Peer {
   /** Of the calls that it has not booked yet, if `keys` is not 0. */
   readonly priority: number
   readonly keys: number
+  /** Those of the keys that have the most waiters. */
+  readonly busiest: readonly string[]
   /** When it books again. */
   readonly nextMs: number
 }
@@ -129,6 +131,15 @@ const othersIn = ({ peers }: BudgetRecord, id: string): Peer[] =>
   Object.entries(peers).flatMap(([each, peer]) => (each === id ? [] : peer))
 
 const isWaiting = ({ keys, nextMs }: Peer, atMs: number): boolean => keys > 0 && nextMs + lateMs > atMs
+
+/** For each key that waits in other processes: their number, and one for this process. */
+export function spreadOf(record: BudgetRecord, id: string): Map<string, number> {
+  const spread = new Map<string, number>()
+  for (const peer of othersIn(record, id))
+    if (isWaiting(peer, record.atMs))
+      for (const key of peer.busiest) spread.set(key, (spread.get(key) ?? 1) + 1)
+  return spread
+}
 
 /** What this process may hold beside the others. */
 export function roomFor(record: BudgetRecord, bounds: Bounds, id: string): Amounts {

@@ -12,6 +12,7 @@ import {
   roomFor,
   roundMs,
   settled,
+  spreadOf,
   throttled,
 } from './budget-record.ts'
 import { FairQueue, type Waiter } from './fair-queue.ts'
@@ -40,6 +41,7 @@ const settleMs = 500
 const graceMs = 1_000
 /** A busy process books this much of the refill ahead. */
 const aheadMs = 500
+const maxBusiest = 16
 
 export class BudgetShare<Item extends Waiter> {
   readonly queue = new FairQueue<Item>()
@@ -128,6 +130,7 @@ export class BudgetShare<Item extends Waiter> {
       this.#pausedUntilMs = record.pausedUntilMs
       this.giveBack(nowMs)
     }
+    this.queue.spread = spreadOf(record, this.#id)
     for (const chunk of this.#chunks) chunk.dueMs = Math.min(chunk.dueMs, dueMsOf(record, bounds, chunk.mark))
     const demand = this.#isBlocked ? this.#demand : undefined
     if (demand && obstacleTo(record, bounds, this.#id, demand) === undefined) this.#restUntilMs = 0
@@ -165,6 +168,7 @@ export class BudgetShare<Item extends Waiter> {
       heldUntilMs: isNothing(held) ? nowMs : lapseMs + graceMs,
       priority: obstacle?.priority ?? (!demand && own?.keys ? own.priority : (waiting?.priority ?? 0)),
       keys: isCovered ? 0 : (waiting?.keys ?? 0),
+      busiest: isCovered || !waiting ? [] : this.queue.busiestAt(waiting.priority, maxBusiest),
       nextMs: Math.max(restUntilMs, paidMs),
     }
     const lost = (): void => {

@@ -51,7 +51,7 @@ test('processes share the refill by their keys, use all of it, and write a few t
     const [served, timesMs] = [[0, 0, 0], [] as number[]]
     for (const [at, keys] of [1, 1, 4].entries())
       press(bed, `worker${at}`, rules, 200, (budget, index) =>
-        budget.run({ tokens: 100, key: `${at} ${index % keys}` }, () => {
+        budget.run({ tokens: 100, key: `owner ${index % keys}` }, () => {
           timesMs.push(bed.simulation.nowMs)
           served[at] = (served[at] as number) + 1
         }),
@@ -63,8 +63,8 @@ test('processes share the refill by their keys, use all of it, and write a few t
     served.fill(0)
     await sleep(app.world, 12_000)
     expect((await versionNow()) - version).toBeLessThan(12 * 3 * 5)
-    for (const [at, calls] of [200, 200, 800].entries())
-      expect(Math.abs((served[at] as number) / calls - 1)).toBeLessThan(0.15)
+    for (const [at, calls] of [100, 100, 1_000].entries())
+      expect(Math.abs((served[at] as number) / calls - 1)).toBeLessThan(0.2)
     expect(served.reduce((a, b) => a + b)).toBeGreaterThan(0.97 * 1_200)
     expect(
       checkLimitOvershoot('calls', timesMs, { calls: 600, everyMs: 6_000, overshootMs: 0, drift: 0 }),

@@ -35,6 +35,8 @@ interface Level<Item> {
 export class FairQueue<Item extends Waiter> {
   /** Of all waiters. */
   total = nothing
+  /** For keys that wait in other processes too: in how many in all. Each gives the key that much fewer turns. */
+  spread: ReadonlyMap<string, number> = new Map()
   readonly #waiting = new Set<Item>()
   readonly #levels = new Map<number, Level<Item>>()
   readonly #lanes = new Heap<Lane<Item>>(
@@ -46,12 +48,22 @@ export class FairQueue<Item extends Waiter> {
     return this.#waiting
   }
 
+  /** A key that also waits elsewhere counts in part. */
   keysAt(priority: number): number {
-    return this.#levels.get(priority)?.lanes.size ?? 0
+    const lanes = this.#levels.get(priority)?.lanes
+    let keys = lanes?.size ?? 0
+    for (const [key, processes] of this.spread) if (lanes?.has(key) === true) keys -= 1 - 1 / processes
+    return keys
+  }
+
+  /** The keys with the most waiters. */
+  busiestAt(priority: number, count: number): string[] {
+    const lanes = [...(this.#levels.get(priority)?.lanes.values() ?? [])].sort((a, b) => b.size - a.size)
+    return lanes.slice(0, count).map(({ key }) => key)
   }
 
   add(item: Item): void {
-    const { key, priority, weight } = item
+    const { key, priority } = item
     const level = this.#levels.get(priority) ?? { priority, lanes: new Map<string, Lane<Item>>(), time: 0 }
     this.#levels.set(priority, level)
     let lane = level.lanes.get(key)
@@ -60,7 +72,15 @@ export class FairQueue<Item extends Waiter> {
         (a, b) => (a[0].sinceMs - b[0].sinceMs || a[1] - b[1]) < 0,
       )
       const { time } = level
-      lane = { key, level, entries, size: 0, served: time, tag: time + weight, sequence: this.#sequence }
+      lane = {
+        key,
+        level,
+        entries,
+        size: 0,
+        served: time,
+        tag: time + this.#weightOf(item),
+        sequence: this.#sequence,
+      }
       level.lanes.set(key, lane)
       this.#lanes.push(lane)
     }
@@ -81,10 +101,10 @@ export class FairQueue<Item extends Waiter> {
     const lane = this.#lanes.pop() as Lane<Item>
     const item = this.#firstOf(lane)
     lane.level.time = Math.max(lane.level.time, lane.tag)
-    lane.served += item.weight
+    lane.served += this.#weightOf(item)
     this.remove(item)
     if (lane.size === 0) return
-    lane.tag = lane.served + this.#firstOf(lane).weight
+    lane.tag = lane.served + this.#weightOf(this.#firstOf(lane))
     lane.sequence = this.#sequence++
     this.#lanes.push(lane)
   }
@@ -103,7 +123,11 @@ export class FairQueue<Item extends Waiter> {
   /** A served call has turned out to weigh this much more. That counts if its key still waits. */
   correct({ key, priority }: Waiter, weight: number): void {
     const lane = this.#levels.get(priority)?.lanes.get(key)
-    if (lane !== undefined) lane.served += weight
+    if (lane !== undefined) lane.served += this.#weightOf({ key, weight })
+  }
+
+  #weightOf({ key, weight }: Pick<Waiter, 'key' | 'weight'>): number {
+    return weight * (this.spread.get(key) ?? 1)
   }
 
   #firstOf({ entries }: Lane<Item>): Item {

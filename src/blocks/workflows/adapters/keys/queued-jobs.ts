@@ -87,7 +87,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
   readonly #batchers = new WeakMap<QueueLink, Batcher<Due>>()
   readonly #workers = new Map<string, JobWorker<string>>()
   readonly #handlers = new Map<string, Handler<RunJob>>()
-  readonly #limits = new Map<string, { readonly concurrency: number; reserved: number }>()
+  readonly #limits = new Map<string, { readonly concurrency: number; reserved: number; lent: number }>()
   readonly #stopping = new Set<JobWorker<string>>()
   readonly #draining = new Set<string>()
   readonly #turns = new Map<string, KeyTurns>()
@@ -156,7 +156,15 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
     const limit = this.#limits.get(queue)
     if (limit === undefined) return
     limit.reserved = count
-    void this.#workers.get(queue)?.setConcurrency(Math.max(0, limit.concurrency - count))
+    void this.#workers.get(queue)?.setConcurrency(Math.max(0, limit.concurrency + limit.lent - count))
+  }
+
+  lend(queue: string, count: number): void {
+    const limit = this.#limits.get(queue)
+    if (limit === undefined || limit.lent === count) return
+    limit.lent = count
+    this.reserve(queue, limit.reserved)
+    this.#turns.get(queue)?.lend(count)
   }
 
   get works(): QueueWorks {
@@ -252,7 +260,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
   work(queue: string, concurrency: number, handle: Handler<RunJob>, store: DataHandler): void {
     this.#handlers.set(queue, handle)
     const { reserved = 0 } = (this.#workers.has(queue) && this.#limits.get(queue)) || {}
-    this.#limits.set(queue, { concurrency, reserved })
+    this.#limits.set(queue, { concurrency, reserved, lent: 0 })
     if (this.#workers.has(queue)) return this.reserve(queue, reserved)
     this.#draining.delete(queue)
     const { world } = this.#options

@@ -27,6 +27,8 @@ interface Worker {
   handle: Handler<RunJob>
   busy: number
   held: number
+  /** Busy tasks that wait for a budget. */
+  lent: number
   /** Held tasks that have lasted. The queue's worker claims that many jobs fewer. */
   slow: number
   /** A start has found no slot. All held tasks then count as slow, since a job that is claimed too early loses its turn. */
@@ -68,6 +70,7 @@ export class HeldTasks implements OwnTasks {
       busy: 0,
       held: 0,
       slow: 0,
+      lent: 0,
       waiting: new Set(),
     }
     this.#workers.set(
@@ -79,10 +82,15 @@ export class HeldTasks implements OwnTasks {
       void detached(() => this.#keepUp(signal))
     }
     return async (job) => {
-      if (worker.held > 0 && worker.busy >= worker.concurrency) await this.#untilFree(worker)
+      if (worker.held > 0 && worker.busy - worker.lent >= worker.concurrency) await this.#untilFree(worker)
       else worker.busy += 1
       await handle(job).finally(() => leave(worker))
     }
+  }
+
+  lend(queue: string, count: number): void {
+    const worker = this.#workers.get(queue)
+    if (worker !== undefined) worker.lent = count
   }
 
   start(commit: RunCommit): Promise<boolean | undefined> | undefined {
@@ -90,8 +98,9 @@ export class HeldTasks implements OwnTasks {
     const worker = wake && this.#workers.get(wake.queue)
     if (wake === undefined || worker === undefined || tables === undefined || hasKeys || !lease?.isValid)
       return undefined
-    const isFree = worker.busy < worker.concurrency && !this.#tasks.has(wake.path)
-    if (worker.busy >= worker.concurrency && worker.held > 0) this.#reserve(wake.queue, worker, true)
+    const isFree = worker.busy - worker.lent < worker.concurrency && !this.#tasks.has(wake.path)
+    if (worker.busy - worker.lent >= worker.concurrency && worker.held > 0)
+      this.#reserve(wake.queue, worker, true)
     // A new run must not pass waiting ones. With one slot the order is exact, and only the queue knows it.
     const isNext = worker.concurrency > 1 && !this.#jobs.hasBacklog(wake.queue)
     return isFree && isNext && !this.#jobs.isDraining(wake.queue)

@@ -1,0 +1,163 @@
+// Jobs and steps that wait for a budget, on virtual time.
+import { expect, test } from 'vitest'
+import { type App, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
+import { effort } from '../../../../test/levels/level.ts'
+import { Althing } from '../../althing.ts'
+import type { BudgetRules } from './budget-options.ts'
+import type { Budget } from './budget.ts'
+
+type Handle = (
+  during: { readonly signal: AbortSignal; readonly attempt: number },
+  name: string,
+) => Promise<unknown>
+type Start = (name: string, options?: { key?: string; priority?: number }) => Promise<unknown>
+
+const limits = { concurrency: 2, timeout: '1s' } as const
+/** Each gives its work one second, and runs two at a time. */
+const kinds: Record<string, (althing: Althing, handle?: Handle) => Start> = {
+  job({ queues }, handle) {
+    const queue = queues.open<string>('work')
+    if (handle) queue.process((job) => handle(job, job.data), limits)
+    return (name, options) => queue.add(name, options)
+  },
+  step({ workflows }, handle) {
+    const runs = handle
+      ? workflows.open(
+          'work',
+          (workflow, name: string) => workflow.step('call', (step) => handle(step, name), { timeout: '1s' }),
+          { concurrency: 2, perKey: { concurrency: 1_000 } },
+        )
+      : workflows.open<string>('work')
+    return (name, options) => runs.start(name, options)
+  },
+}
+
+function open({ store, world }: App, rules: BudgetRules): { althing: Althing; budget: Budget } {
+  const althing = new Althing(store, world, { compatibility: '0.7' })
+  return { althing, budget: althing.resilience.budget('model', rules) }
+}
+
+test.each(Object.entries(kinds))('a waiting %s uses no slot, attempt or timeout', (_, kind) =>
+  simulate(async (app) => {
+    const { althing, budget } = open(app, { tokens: 100, every: '1s' })
+    const [served, attempts] = [[] as string[], new Set<number>()]
+    const start = kind(althing, (during, name) => {
+      attempts.add(during.attempt)
+      return budget.run({ tokens: 100, during }, () => served.push(name))
+    })
+    for (let i = 0; i < 12; i++) await start(`large ${i}`, { key: 'large' })
+    await sleep(app.world, 500)
+    await start('small', { key: 'small' })
+    await start('guest', { key: 'large', priority: 1 })
+    await sleep(app.world, 20_000)
+    expect(served.slice(0, 4)).toEqual(['large 0', 'guest', 'large 1', 'small'])
+    expect(served.slice(4)).toEqual(Array.from({ length: 10 }, (_, i) => `large ${i + 2}`))
+    expect([...attempts]).toEqual([1])
+  }),
+)
+
+test.each(Object.entries(kinds))(
+  'after its wait, a %s obeys its concurrency and the rest of its timeout',
+  (_, kind) =>
+    simulate(async (app) => {
+      const { althing, budget } = open(app, { tokens: 1_000, every: '1s' })
+      const refused = Object.assign(new Error('slow down'), { status: 429, retryAfterMs: 3_000 })
+      await budget.run({ tokens: 1 }, () => Promise.reject(refused)).catch(() => {})
+      let [running, peak] = [0, 0]
+      const aborted = new Map<string, boolean>()
+      const start = kind(althing, async (during, name) => {
+        if (during.attempt > 1) return
+        if (name === 'slow') await sleep(app.world, 600)
+        await budget.run({ tokens: 1, during }, async () => {
+          peak = Math.max(peak, ++running)
+          await sleep(app.world, 500).then(() => (name === 'slow' ? undefined : running--))
+          aborted.set(name, during.signal.aborted)
+        })
+      })
+      for (const name of ['a', 'b', 'c', 'd', 'e', 'f', 'slow']) await start(name)
+      await sleep(app.world, 10_000)
+      expect(peak).toBe(2)
+      expect([aborted.size, [...aborted].filter(([, is]) => is)]).toEqual([7, [['slow', true]]])
+    }),
+)
+
+test.each(Object.entries(kinds))(
+  "a drain hands a waiting %s to another worker, and a key's backlog waits in the store",
+  (_, kind) =>
+    simulate(async (app, bed) => {
+      const rules = { tokens: 100, every: '10s', perKey: { tokens: 100, every: '30s' } } as const
+      const served: (readonly [string, number])[] = []
+      let tries = 0
+      const work = (each: App): Althing => {
+        const { althing, budget } = open(each, rules)
+        kind(
+          althing,
+          (during, name) => (
+            tries++, budget.run({ tokens: 100, during }, () => served.push([name, bed.simulation.nowMs]))
+          ),
+        )
+        return althing
+      }
+      const first = work(app)
+      const start = kind(new Althing(app.store, app.world, { compatibility: '0.7' }))
+      await start('ada', { key: 'ada' })
+      await start('bob', { key: 'bob' })
+      await sleep(app.world, 1_000)
+      await first.drain()
+      expect(bed.simulation.nowMs).toBeLessThan(3_000)
+      bed.spawn('second', async (each) => void work(each))
+      for (let i = 0; i < 3; i++) await start('ada', { key: 'ada' })
+      await sleep(app.world, 200_000)
+      expect(served.map(([name]) => name)).toEqual(['ada', 'bob', 'ada', 'ada', 'ada'])
+      expect(served[4]?.[1]).toBeGreaterThan(90_000)
+      expect(tries).toBeLessThan(13)
+    }),
+)
+
+/** One owner starts many turns of two calls, ten others a few, and a guest asks every two seconds. */
+test('three workers keep a provider busy without a 429, and serve small owners and guests first', () =>
+  simulate(async (app, bed) => {
+    const [turnsOfLarge, perSecond, now] = [effort(200, 600), 30, () => bed.simulation.nowMs]
+    const provider = { left: 6 * perSecond, atMs: 0, served: 0, refused: 0 }
+    for (const name of ['a', 'b', 'c'])
+      bed.spawn(name, async (each) => {
+        const { althing, budget } = open(each, { tokens: 6 * perSecond * 1_000, every: '6s' })
+        const model = async (): Promise<void> => {
+          provider.left = Math.min(
+            6 * perSecond,
+            provider.left + ((now() - provider.atMs) * perSecond) / 1_000,
+          )
+          provider.atMs = now()
+          if (provider.left < 1) provider.refused += 1
+          provider.left -= 1
+          provider.served += 1
+          await sleep(each.world, 200)
+        }
+        const turn: Parameters<typeof althing.workflows.open<null, void>>[1] = async (workflow) => {
+          for (let i = 0; i < 2; i++)
+            await workflow.step('model', (during) => budget.run({ tokens: 1_000, during }, model))
+        }
+        althing.workflows.open('turn', turn, { perKey: { concurrency: 1_000 } })
+      })
+    const turns = new Althing(app.store, app.world, { compatibility: '0.7' }).workflows.open<null>('turn')
+    await sleep(app.world, 1_000)
+    const ask = async (key: string, priority = 0, fromMs = now()) => (
+      await turns.run(null, { key, priority }), now() - fromMs
+    )
+    const fromMs = now()
+    const large = Array.from({ length: turnsOfLarge }, () => ask('large'))
+    await sleep(app.world, 1_000)
+    const [small, guests] = [
+      Array.from({ length: 100 }, (_, i) => ask(`small ${i % 10}`)),
+      [] as Promise<number>[],
+    ]
+    while (guests.length < turnsOfLarge / 50) guests.push((await sleep(app.world, 2_000), ask('guest', 1)))
+    const [, smallMs, guestMs] = await Promise.all(
+      [large, small, guests].map(async (all) => Math.max(...(await Promise.all(all)))),
+    )
+    const use = provider.served / (perSecond * (6 + (now() - fromMs) / 1_000))
+    expect(provider.refused).toBe(0)
+    expect(use).toBeGreaterThan(0.95)
+    expect(smallMs).toBeLessThan(10_000)
+    expect(guestMs).toBeLessThan(1_000)
+  }))
