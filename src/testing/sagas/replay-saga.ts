@@ -4,7 +4,7 @@ import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-con
 import type { RunParts } from '../../blocks/workflows/commits/run-parts.ts'
 import { pathOf } from '../../blocks/workflows/model/run-record.ts'
 import { WorkflowRun } from '../../blocks/workflows/engine/workflow-run.ts'
-import { recordOf, type WorkflowHistory } from '../../blocks/workflows/api/workflow-history.ts'
+import { recordOf, type SavedHistory } from '../../blocks/workflows/api/workflow-history.ts'
 import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
 import { checkedSchema } from '../../core/messages/types/checked-data.ts'
 import type { WorkflowSchemas } from '../../blocks/workflows/api/typed-signals.ts'
@@ -21,7 +21,7 @@ const shownMax = 10
  */
 export async function replayWorkflow<Input>(
   body: (saga: WorkflowContext, input: Input) => Promise<unknown>,
-  histories: WorkflowHistory | readonly WorkflowHistory[],
+  histories: SavedHistory | readonly SavedHistory[],
   options?: Pick<WorkflowSchemas, 'schema'>,
 ): Promise<void> {
   const schema = options?.schema === undefined ? undefined : checkedSchema('schema', options.schema)

@@ -112,8 +112,11 @@ function datedValues({ input, steps }: RunRecord): Pick<WorkflowHistory['replay'
   return Object.keys(dated).length === 0 ? {} : { dated }
 }
 
+/** A history of any release. Earlier ones lack `runState`. */
+export type SavedHistory = Omit<WorkflowHistory, 'runState'> & Partial<Pick<WorkflowHistory, 'runState'>>
+
 /** A running workflow with these steps. Throws `invalid-argument`. */
-export function recordOf(history: WorkflowHistory): RunRecord {
+export function recordOf(history: SavedHistory): RunRecord {
   if (!Array.isArray(history?.steps) || typeof history.replay?.seed !== 'string')
     throw invalidArgument('history', typeof history, "the result of a workflow's history(id)")
   const { seed, startMs, checkedFrom, isFinal, draws, dated, guards = {} } = history.replay

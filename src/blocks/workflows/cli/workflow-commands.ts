@@ -6,6 +6,7 @@ import { withLongProgress } from '../../../cli/progress.ts'
 import { reportFailure } from '../../../cli/report.ts'
 import { commandWorld, type TargetOptions, withStore } from '../../../cli/target.ts'
 import { counted } from '../../../core/base/counted.ts'
+import { endingWith } from '../../../core/base/ending-with.ts'
 import { textLines } from '../../../core/base/text-lines.ts'
 import { withoutCredentials } from '../../../core/base/url-text.ts'
 import { dryStartKey } from '../../../core/block/dry-start.ts'
@@ -67,9 +68,10 @@ async function check(
       const all = new RunCheck(service[engine].parts, definitions)
       const tell = (): string =>
         `Replayed ${counted(all.checked, 'open run')}, of which ${all.failed} do not fit`
-      await withLongProgress(world.timers, target.json !== true, tell, async () => {
+      const checking = withLongProgress(world.timers, target.json !== true, tell, async () => {
         for (const name of names ?? [undefined]) await all.check(name)
-      }).finally(() => service.close())
+      })
+      await endingWith(checking, () => service.close())
       return all
     },
     { [dryStartKey]: true } as object,
