@@ -1,5 +1,6 @@
 import type { LanguageModel, ToolApprovalConfiguration, ToolSet, UIMessageChunk } from 'ai'
 import type { LiveStream } from '../../blocks/bus/live/live-stream.ts'
+import { Budget } from '../../blocks/resilience/budgets/budget.ts'
 import type {
   RunningStep,
   WorkflowContext,
@@ -61,6 +62,8 @@ export interface DurableOptions {
   readonly onApproval?: (request: ApprovalRequest, step: RunningStep) => unknown
   /** A call is denied if its approval gets no answer within this time. Default `'1d'`. */
   readonly approvalTimeout?: Duration
+  /** Each model call waits for its turn in this budget, with the run's key and priority. Default: none. */
+  readonly budget?: Budget | undefined
   /** Options for each model call. Default: the workflow's `attempts`, or else 10, and its `backoff`. */
   readonly modelStep?: ModelStepOptions
   /** Options for the steps of each tool, by its name. Default: 3 attempts within 15 seconds. */
@@ -72,14 +75,20 @@ export function assertWorkflow(workflow: WorkflowContext): void {
     throw invalidArgument('workflow', typeof workflow, "the first argument of a workflow's function")
 }
 
+export function checkBudget(budget: unknown): void {
+  if (budget !== undefined && !(budget instanceof Budget))
+    throw invalidArgument('budget', typeof budget, 'the result of althing.resilience.budget')
+}
+
 /** The SDK would pass a later error on to the model, as if a tool had failed. So everything is checked first. */
 export function checkOptions(options: DurableOptions, tools: ToolSet = {}): void {
-  assertKnownOptions(options, ['live', 'onApproval', 'approvalTimeout', 'modelStep', 'toolSteps'])
+  assertKnownOptions(options, ['live', 'onApproval', 'approvalTimeout', 'budget', 'modelStep', 'toolSteps'])
   const { live, onApproval, approvalTimeout, modelStep = {}, toolSteps = {} } = options
   if (live !== undefined && typeof live?.produce !== 'function')
     throw invalidArgument('live', typeof live, 'a stream from althing.bus.live')
   if (onApproval !== undefined && typeof onApproval !== 'function')
     throw invalidArgument('onApproval', onApproval, 'a function')
+  checkBudget(options.budget)
   if (approvalTimeout !== undefined) durationArgument('approvalTimeout', approvalTimeout, 1)
   assertKnownOptions(modelStep, ['attempts', 'backoff', 'retryFor', 'timeout', 'silenceTimeout'])
   assertKnownOptions(toolSteps, Object.keys(tools))

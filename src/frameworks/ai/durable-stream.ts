@@ -6,7 +6,7 @@ import { digestOf } from '../../core/block/digest.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
-import { checkOptions } from './durable-options.ts'
+import { checkBudget, checkOptions } from './durable-options.ts'
 import { type SdkSettings, telemetryOf } from './durable-settings.ts'
 import { PageStream } from './page-stream.ts'
 import { PipedSettings } from './piped-settings.ts'
@@ -61,7 +61,7 @@ export async function streamToPage(
   }
   try {
     await page.load()
-    const stream = await answer(durableIn(workflow, { pass, ...events }))
+    const stream = await answer(durableIn(workflow, { pass, ...events }, options.budget))
     if (!(Symbol.asyncIterator in Object(stream)))
       throw invalidArgument(
         'answer',
@@ -82,17 +82,22 @@ export async function streamToPage(
 /** How many calls of the SDK each pass has made durable. */
 const callCounts = new WeakMap<object, number>()
 
-function durableIn(workflow: WorkflowContext, pipe: Omit<Pipe, 'prefix'>): MakeDurable {
+function durableIn(
+  workflow: WorkflowContext,
+  pipe: Omit<Pipe, 'prefix'>,
+  usualBudget: DurableStreamOptions['budget'],
+): MakeDurable {
   const { pass } = pipe
   return (given, limits = {}) => {
     const settings = (given ?? {}) as unknown as SdkSettings & { readonly maxRetries?: number }
-    assertKnownOptions(limits, ['modelStep', 'toolSteps'])
+    assertKnownOptions(limits, ['budget', 'modelStep', 'toolSteps'])
     checkOptions(limits, settings.tools)
     const count = (callCounts.get(pass) ?? 0) + 1
     callCounts.set(pass, count)
     const attempts = settings.maxRetries === undefined ? undefined : settings.maxRetries + 1
     const modelStep = { ...limits.modelStep, attempts: limits.modelStep?.attempts ?? attempts }
-    const turn = { ...limits, modelStep, workflow, pass, telemetry: telemetryOf(pass, settings) }
+    const { budget = usualBudget } = limits
+    const turn = { ...limits, budget, modelStep, workflow, pass, telemetry: telemetryOf(pass, settings) }
     return new PipedSettings(turn, { ...pipe, prefix: count === 1 ? '' : `call ${count} ` }).of(
       settings,
     ) as never
@@ -107,7 +112,8 @@ function checkedPass(
   const pass = passOf(Object(workflow))
   if (pass === undefined)
     throw invalidArgument('workflow', typeof workflow, "the first argument of a workflow's function")
-  assertKnownOptions(options, ['live', 'messages', 'onError'])
+  assertKnownOptions(options, ['live', 'messages', 'budget', 'onError'])
+  checkBudget(options?.budget)
   if (typeof options?.live?.produce !== 'function')
     throw invalidArgument('live', typeof options?.live, 'a stream from althing.bus.live')
   for (const [field, value] of Object.entries({ answer, onError: options.onError ?? answer }))

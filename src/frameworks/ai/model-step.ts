@@ -1,4 +1,5 @@
 // Every call of a model becomes a step here, for `durable` and for `durableStream`.
+import { Budget, type ModelRequest } from '../../blocks/resilience/budgets/budget.ts'
 import type { RunningStep } from '../../blocks/workflows/engine/workflow-context.ts'
 import { isError } from '../../core/base/any-realm.ts'
 import { LinkedSignal } from '../../core/base/any-signal.ts'
@@ -21,7 +22,7 @@ export async function modelStep(
   isStreaming: boolean,
   attempt: ModelAttempt,
 ): Promise<StoredReply> {
-  const { workflow, pass, pipe } = turn
+  const { workflow, pass, pipe, budget } = turn
   const report = turn.telemetry?.nextModelCall()
   let failure: { readonly error: unknown } | undefined
   const run = async (step: RunningStep): Promise<StoredReply> => {
@@ -29,7 +30,8 @@ export async function modelStep(
     const headers = { 'idempotency-key': step.key, ...request.headers }
     const call = () => attempt(step, { ...request, headers, abortSignal: linked.signal })
     try {
-      const reply = await (report?.(call) ?? call())
+      const reported = () => report?.(call) ?? call()
+      const reply = await (budget ? Budget.callModel(budget, costOf(step, request), reported) : reported())
       return (pass?.storable(reply) ?? reply) as StoredReply
     } catch (error) {
       // The application's stream has had this attempt's words, and only a replay takes them back.
@@ -61,5 +63,18 @@ export async function modelStep(
     pipe.onFailure(error)
     // The application gets the provider's own error, as it does without Althing.
     throw failure === undefined ? thrownBy(error) : failure.error
+  }
+}
+
+function costOf(
+  during: RunningStep,
+  { prompt, tools, maxOutputTokens, abortSignal }: Request,
+): ModelRequest<StoredReply> {
+  return {
+    during,
+    signal: abortSignal,
+    input: [prompt, tools],
+    maxOutputTokens,
+    tokensOf: ({ tokens }) => tokens,
   }
 }

@@ -1,11 +1,14 @@
 import type { UIMessage, UIMessageChunk } from 'ai'
 import type { LiveStream } from '../../blocks/bus/live/live-stream.ts'
+import type { Budget } from '../../blocks/resilience/budgets/budget.ts'
 import type { WorkflowStepOptions } from '../../blocks/workflows/engine/workflow-context.ts'
 import type { FailureKind } from '../../core/retries/failure-kind.ts'
 import type { ModelStepOptions } from './durable-options.ts'
 
 /** Limits for the steps of one call of the AI SDK. */
 export interface CallLimits {
+  /** The budget of this call's model. Default: that of the chat or stream. */
+  readonly budget?: Budget | undefined
   /** Options for each model call. Default: 10 attempts, or one more than the call's `maxRetries`. */
   readonly modelStep?: ModelStepOptions
   /** Options for the steps of each tool, by its name. Default: one attempt, as in the SDK. */
@@ -48,6 +51,8 @@ export interface DurableStreamOptions {
   readonly live: LiveStream<UIMessageChunk>
   /** The conversation. If it ends with the assistant's message, the stream continues that one. Default: none. */
   readonly messages?: readonly UIMessage[]
+  /** Each model call waits for its turn in this budget, with the run's key and priority. Default: none. */
+  readonly budget?: Budget | undefined
   /**
    * Returns the text that the page gets for a retry, a parked turn, or an error outside your stream.
    * Default: `'An error occurred.'`
