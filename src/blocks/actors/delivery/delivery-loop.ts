@@ -56,6 +56,8 @@ export class DeliveryLoop {
   stored({ index }: Partition, key: string, value: Uint8Array, revision: number | undefined): void {
     const queue = this.#queues.get(index)
     if (queue === undefined || !key.startsWith(this.#root)) return
+    // The timer that caused it is about to leave the window.
+    this.#window?.enter(this.#tray, key)
     if (revision === undefined) this.#ring(queue, this.#untilDueMs({ key }))
     else
       this.#arrive(queue, {
@@ -350,11 +352,11 @@ export class DeliveryLoop {
       return
     }
     this.#inFlight++
-    this.#window?.enter(letter)
+    this.#window?.enter(this.#tray, kv.key)
     letter.deliver({
       partition: queue.partition,
       isWithdrawn: () => !this.#mayDeliver(queue) || queue.isHeld(letter),
-      waits: () => this.#window?.leave(letter),
+      waits: () => this.#window?.leave(letter.kv.key),
       done: () => {
         queue.attempts.delete(kv.key)
         this.#end(queue, letter)
@@ -366,7 +368,7 @@ export class DeliveryLoop {
 
   #end(queue: DeliveryQueue, letter: Letter): void {
     this.#inFlight--
-    this.#window?.leave(letter)
+    this.#window?.leave(letter.kv.key)
     if (queue.end(letter)) queue.isDirty = true
     this.#resume(queue)
   }

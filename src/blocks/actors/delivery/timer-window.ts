@@ -1,7 +1,7 @@
-import { TransientSet } from '../../../core/base/transient.ts'
+import { TransientMap } from '../../../core/base/transient.ts'
 import type { WorkPort } from '../../../core/block/owned-work.ts'
 import type { Clock } from '../../../core/contracts/world.ts'
-import type { Letter } from './delivery-queue.ts'
+import type { Tray } from '../actor-keys.ts'
 
 /** Timers and effects in flight. `min` timers may always be, so that none waits for ever. */
 const sizes = { min: 16, max: 512 }
@@ -16,8 +16,10 @@ export class TimerWindow {
   readonly #ports: readonly Pick<WorkPort, 'isBusy'>[]
   readonly #clock: Clock
   readonly #onRoom: () => void
-  readonly #timers = new TransientSet<Letter>()
-  readonly #effects = new TransientSet<Letter>()
+  /** The keys of letters, each with the tick at which it entered. */
+  readonly #timers = new TransientMap<string, number>()
+  readonly #effects = new TransientMap<string, number>()
+  #ticks = 0
   #lastTick: { readonly atMs: number; readonly idleMs: number } | undefined
   #isSaturated = false
 
@@ -34,24 +36,25 @@ export class TimerWindow {
     return Math.max(sizes.min, isBehind ? 0 : sizes.max - this.#effects.size) - this.#timers.size
   }
 
-  enter(letter: Letter): void {
-    if (this.#ports.length > 0) (letter.type === 'timer' ? this.#timers : this.#effects).add(letter)
+  enter(tray: Tray, key: string): void {
+    if (this.#ports.length > 0) (tray === 'due' ? this.#timers : this.#effects).set(key, this.#ticks)
   }
 
   /** Idempotent. */
-  leave(letter: Letter): void {
-    if (this.#timers.delete(letter) || this.#effects.delete(letter)) this.#onRoom()
+  leave(key: string): void {
+    if (this.#timers.delete(key) || this.#effects.delete(key)) this.#onRoom()
   }
 
-  /** Call it every second. */
+  /** Call it every second. Letters that have been here for a whole one leave. */
   tick(): void {
     const [last, atMs, idleMs] = [this.#lastTick, this.#clock.monotonicMs(), this.#clock.idleMs?.()]
     if (idleMs !== undefined) {
       this.#isSaturated = last !== undefined && idleMs - last.idleMs < minIdleShare * (atMs - last.atMs)
       this.#lastTick = { atMs, idleMs }
     }
-    this.#timers.clear()
-    this.#effects.clear()
+    for (const letters of [this.#timers, this.#effects])
+      for (const [key, tick] of letters.entries()) if (tick < this.#ticks) letters.delete(key)
+    this.#ticks++
     this.#onRoom()
   }
 }

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest'
-import { prefixRange } from '../../../core/base/bytes.ts'
 import { isPresent } from '../../../core/block/key-operations.ts'
 import { type Notice, workPorts } from '../../../core/block/owned-work.ts'
 import { type App, overriding, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
@@ -7,25 +6,21 @@ import type { Operation, Store } from '../../../core/contracts/store.ts'
 import { TransactionService } from '../../transactions/transaction-service.ts'
 import { ActorService } from '../actor-service.ts'
 import { idsOf } from '../actors.test-support.ts'
-import type { Letter } from './delivery-queue.ts'
 import { TimerWindow } from './timer-window.ts'
 
-/** Agents whose timer starts a turn. Their host is new, so they are asleep. `delay` holds up a transaction. */
-async function sleepingAgents(
-  plain: App,
-  dueInMs: readonly number[],
-  delay?: (then: readonly Operation[]) => unknown,
-) {
+/** Agents whose timer starts a turn. Their host is new, so they are asleep. `delay` holds up each start. */
+async function sleepingAgents(plain: App, dueInMs: readonly number[], delay?: () => Promise<void>) {
   const sent: (readonly Operation[])[] = []
-  const txn: Store['txn'] = async (request, options) => {
+  const txn: Store['txn'] = (request, options) => {
     sent.push(request.then ?? [])
-    await delay?.(request.then ?? [])
-    return await plain.store.txn(request, options)
+    return plain.store.txn(request, options)
   }
   const app = { ...plain, store: overriding(plain.store, { txn }) }
   const { clock } = app.world
   const seen = { woken: [] as string[], lateMs: new Map<string, number>(), ended: [] as string[], waiting: 0 }
   const turns = new TransactionService(app).open('turn', (workflow) => workflow.step('think', () => 'done'))
+  const start = turns.start.bind(turns)
+  if (delay) turns.start = (input: unknown, options?: object) => delay().then(() => start(input, options))
   const agents = new ActorService(app).open('agents', {
     state: { dueMs: 0 },
     partitions: 2,
@@ -94,23 +89,18 @@ test('timers that a host has read ahead still follow their changes', () =>
     expect(seen.woken.filter((id) => id === 'a0')).toHaveLength(1)
   }))
 
-test('due timers wait in the store while their starts are behind', () =>
+test('due timers only trickle while their starts are behind', () =>
   simulate(async (app) => {
-    let maxBacklog = 0
     const { seen } = await sleepingAgents(
       app,
-      idsOf(900).map(() => 0),
-      async (then) => {
-        if (!then.some(({ op, key }) => op === 'delete' && key.includes('/outbox/'))) return
-        await sleep(app.world, 100)
-        const outbox = prefixRange('/althing/actors/agents/outbox/')
-        maxBacklog = Math.max(maxBacklog, (await app.store.range({ ...outbox, countOnly: true })).count)
-      },
+      idsOf(700).map(() => 0),
+      () => sleep(app.world, 900),
     )
-    await sleep(app.world, 15_000)
-    expect(seen.ended).toHaveLength(900)
-    expect(maxBacklog).toBeGreaterThan(100)
-    expect(maxBacklog).toBeLessThan(600)
+    await sleep(app.world, 1_200)
+    expect(seen.lateMs.size).toBeGreaterThan(512)
+    expect(seen.lateMs.size).toBeLessThan(680)
+    await sleep(app.world, 5_000)
+    expect(seen.ended).toHaveLength(700)
   }))
 
 test('timers whose methods wait leave room for the others', () =>
@@ -134,8 +124,8 @@ test('a full worker slows timers down only in a process that is never idle, and 
   expect([roomAfter(0), roomAfter(500), roomAfter(10)]).toEqual([512, 512, 16])
   state.isBusy = false
   expect(window.room).toBe(512)
-  for (let n = 0; n < 600; n++) window.enter({ type: 'workflow' } as Letter)
-  expect(window.room).toBe(16)
+  for (let n = 0; n < 600; n++) window.enter('outbox', `${n}`)
+  expect([window.room, roomAfter(0), roomAfter(0)]).toEqual([16, 16, 512])
 })
 
 test('an ending whose shortcut is refused takes the queue, and repeats no step', () =>
