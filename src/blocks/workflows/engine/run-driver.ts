@@ -9,7 +9,7 @@ import { drainWithin, type ShutdownBudget } from '../../../core/block/shutdown-b
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { replaces } from '../../../core/contracts/known-options.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
-import type { Timer } from '../../../core/contracts/world.ts'
+import type { Timer, World } from '../../../core/contracts/world.ts'
 import { withOutput } from './run-output.ts'
 import { releaseIfDue } from './delayed-start.ts'
 import { storeRepeatedStart } from './repeated-start.ts'
@@ -67,6 +67,9 @@ interface Fresh {
   timeout?: Timer
 }
 
+type Code = Pick<WorkflowDefinition, 'body' | 'isChecked'>
+type DefinitionOptions = WorkflowOptions & Pick<WorkflowDefinition, 'schema'>
+
 const freshMs = 100
 const turnChecks = { minMs: 30_000, maxMs: 3_600_000 }
 /** A run with fewer steps and signals is replayed in every task, so that code which cannot be replayed shows early. */
@@ -92,22 +95,16 @@ export class RunDriver {
   /** Returns a function that stops the worker, unless its definition has been replaced. */
   drive(
     { name, step, family = [name] }: RunPlace,
-    { body, isChecked }: Omit<WorkflowDefinition, 'parkAfter'>,
-    options: WorkflowOptions & Pick<WorkflowDefinition, 'schema'>,
+    code: Code,
+    options: DefinitionOptions,
   ): () => Promise<void> {
-    const { concurrency = 100, parkAfter = 25, abortOnCancel, perKey, reportParked = false } = options
+    const { concurrency = 100, perKey } = options
     const queue = queueOf(name, step)
     const ownPaths = family.map((each) => `${keySegment('name', each)}/`)
-    if (typeof body !== 'function') throw invalidArgument('body', body, 'an async function')
-    if (!replaces(options) && this.#definitions.has(queue))
-      throw refusal(
-        'conflict',
-        `the workflow "${name}" is already defined in this process; define it once at startup, and omit the function to get another handle, or pass replace: true if the module reloads`,
-      )
-    for (const [field, value] of Object.entries({ abortOnCancel, reportParked }))
-      if (value !== undefined && typeof value !== 'boolean')
-        throw invalidArgument(field, value, 'true or false')
-    const { exclude: uncounted, ...limits } = perKey ?? {}
+    if (typeof code.body !== 'function') throw invalidArgument('body', code.body, 'an async function')
+    if (!replaces(options) && this.#definitions.has(queue)) throw alreadyDefined(name)
+    const definition = definitionOf(this.parts.world, code, options)
+    const { exclude: _, ...limits } = perKey ?? {}
     const shares = new KeyShares(this.parts, concurrency)
     const lent: LentSlots = new LentSlots(
       () => shares,
@@ -116,20 +113,6 @@ export class RunDriver {
         if (this.#slots.get(queue) === lent) this.#lend(queue, lent.count)
       },
     )
-    const definition = {
-      body,
-      isChecked,
-      schema: options.schema,
-      takesTurns: perKey !== undefined,
-      uncounted,
-      hasOutput: options.output !== undefined,
-      abortOnCancel,
-      reportParked,
-      defaults: workflowDefaults(options),
-      refusals: new RefusalLog(this.parts.world),
-      parkAfter: wholeNumber('parkAfter', parkAfter, 1, Number.MAX_SAFE_INTEGER),
-      retriesParked: options.parkAfter === undefined,
-    }
     this.#shares.set(definition, shares)
     const handle = async (job: RunJob): Promise<void> => {
       // The workflow `a/b` shares its queue with the step `b` of the choreography `a`.
@@ -153,7 +136,7 @@ export class RunDriver {
     this.#work(queue, concurrency, withOutput(parts, options.output, handle))
     parts.jobs.takeTurns?.(parts, queue, perKey && { concurrency, perKey: limits })
     this.#definitions.set(queue, definition)
-    if (isChecked) dryStart()?.defined(name, dryReplayOf(parts.world, definition))
+    if (code.isChecked) dryStart()?.defined(name, dryReplayOf(parts.world, definition))
     this.#slots.set(queue, lent)
     this.#lend(queue, 0)
     return async () => {
@@ -350,5 +333,38 @@ export class RunDriver {
     for (const id of inbox.arrived.splice(0).map(jobOfSignal))
       if (id !== job.id) this.parts.jobs.remove(record.queue, id).catch(() => {})
     if (journal.isSaved && (journal.run.isLong || run.length >= resumedFrom)) this.#cache.keep(run)
+  }
+}
+
+function alreadyDefined(name: string): Error {
+  return refusal(
+    'conflict',
+    `the workflow "${name}" is already defined in this process; define it once at startup, and omit the function to get another handle, or pass replace: true if the module reloads`,
+  )
+}
+
+/** Throws `invalid-argument`. */
+function definitionOf(
+  world: World,
+  { body, isChecked }: Code,
+  options: DefinitionOptions,
+): WorkflowDefinition {
+  const { parkAfter = 25, abortOnCancel, perKey, reportParked = false } = options
+  for (const [field, value] of Object.entries({ abortOnCancel, reportParked }))
+    if (value !== undefined && typeof value !== 'boolean')
+      throw invalidArgument(field, value, 'true or false')
+  return {
+    body,
+    isChecked,
+    schema: options.schema,
+    takesTurns: perKey !== undefined,
+    uncounted: perKey?.exclude,
+    hasOutput: options.output !== undefined,
+    abortOnCancel,
+    reportParked,
+    defaults: workflowDefaults(options),
+    refusals: new RefusalLog(world),
+    parkAfter: wholeNumber('parkAfter', parkAfter, 1, Number.MAX_SAFE_INTEGER),
+    retriesParked: options.parkAfter === undefined,
   }
 }
