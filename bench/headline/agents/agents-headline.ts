@@ -2,7 +2,7 @@ import { parseArgs } from 'node:util'
 import { wholeNumber } from '../../../src/cli/arguments.ts'
 import { engineTable } from '../../engines/engine-table.ts'
 import { atLeast, below, type Comparison, count, type Headline, type Row, seconds } from '../headline.ts'
-import { type PhaseResult, SleepingAgents } from './sleeping-agents.ts'
+import { type Phase, type PhaseResult, SleepingAgents } from './sleeping-agents.ts'
 
 interface Options {
   readonly agents: number
@@ -41,10 +41,10 @@ async function measureAgents(options: Options): Promise<Comparison> {
     const steady = { rate, seconds: Math.ceil(share * options.seconds) }
     const flood = { rate: overload.factor * rate, seconds: Math.min(overload.maxSeconds, options.seconds) }
     process.stderr.write(`${name} ...\n`)
-    const engine = await engineTable[name].start()
-    const [usual, flooded] = (await new SleepingAgents(engine.url, options.agents, [steady, flood])
-      .run()
-      .finally(() => engine.stop())) as [PhaseResult, PhaseResult]
+    const [usual, flooded] = (await runOn(name, options.agents, [steady, flood])) as [
+      PhaseResult,
+      PhaseResult,
+    ]
     const row = (what: string, ours: string, goal?: Row['goal']) =>
       rows.push({ what, rivals: [], ours, ...(goal && { goal }) })
     const memory = ({ rssBytes }: PhaseResult) =>
@@ -66,5 +66,18 @@ async function measureAgents(options: Options): Promise<Comparison> {
     method: [
       "A timer starts a workflow of three steps, and its `onEnd` stores a part of the 1.25 kB answer and sets the next timer. The steps call no model, so the figures show Althing's cost alone. Every commit is synced. 556 turns a second are a million agents that each think every half hour.",
     ],
+  }
+}
+
+async function runOn(
+  name: 'file' | 'postgres',
+  agents: number,
+  phases: readonly Phase[],
+): Promise<PhaseResult[]> {
+  const engine = await engineTable[name].start()
+  try {
+    return await new SleepingAgents(engine.url, agents, phases).run()
+  } finally {
+    await engine.stop()
   }
 }
