@@ -15,7 +15,7 @@ import { reportPlaces } from '../core/admission/place-reports.ts'
 import { detached } from '../core/base/async-context.ts'
 import type { Duration } from '../core/base/duration.ts'
 import { lateModule } from '../core/base/late-module.ts'
-import { invalidArgument } from '../core/contracts/errors.ts'
+import { invalidArgument, refusal } from '../core/contracts/errors.ts'
 import { durationArgument } from '../core/contracts/duration-argument.ts'
 import { warnOfNoEffect } from '../core/contracts/known-options.ts'
 import type { Store } from '../core/contracts/store.ts'
@@ -65,6 +65,15 @@ import type { Lenient } from '../core/base/lenient.ts'
 import { asCommand } from '../core/contracts/format-level.ts'
 import { healthOf, StoreHealth } from '../core/contracts/store-health.ts'
 import { placeName } from '../core/base/url-text.ts'
+import {
+  type ServerlessOptions,
+  serverlessOf,
+  warnOfServerlessHost,
+  workLengthMs,
+  type WorkOptions,
+} from '../core/serverless/serverless-options.ts'
+import { WorkCalls, type WorkReport } from '../core/serverless/work-calls.ts'
+import { workRoute, type WorkRouteOptions } from '../core/serverless/work-route.ts'
 
 /** Options for {@link open}. */
 export interface OpenOptions extends EngineOptions {
@@ -117,6 +126,12 @@ export interface OpenOptions extends EngineOptions {
    * `compatibility: '0.5'`. Otherwise false, and true covers only jobs, workflows, actors and `once`.
    */
   readonly keepDates?: boolean
+  /**
+   * For a host that freezes the process between requests. Workflows, queue handlers and schedules are then defined,
+   * but run only during {@link Althing.work}, and an idle client sends nothing. `false` says that the process is never
+   * frozen. Default: false, with a warning if the environment shows such a host.
+   */
+  readonly serverless?: boolean | ServerlessOptions
 }
 
 /** The result of `althing.drain({ grace })`. */
@@ -156,6 +171,7 @@ const optionNames = Object.keys({
   logs: true,
   logger: true,
   keepDates: true,
+  serverless: true,
   compatibility: true,
 } satisfies Record<keyof OpenOptions, true>)
 
@@ -219,6 +235,7 @@ export async function open(target: string | OwnClient, options: OpenOptions = {}
   chosenCompatibility(options.compatibility)
   if (options.accept === undefined) acceptedByEnvironment()
   checkHomes(options.homes)
+  const isServerless = serverlessOf(options.serverless) !== undefined
   checkOptionNames(settingOf(options), options, optionNames, 'warn')
   warnOfOtherEngines(kind.schemes[0], options)
   if (options.logger !== undefined) applicationLogger(options.logger)
@@ -229,8 +246,8 @@ export async function open(target: string | OwnClient, options: OpenOptions = {}
     dry.opened(typeof target === 'string' ? target : undefined)
     const { silentEngine } = await lateModule(() => import('../engines/open/awaited-store.ts'))
     const { store, world } = silentEngine(options)
-    const { compatibility, keepDates, configKeys } = options
-    return new Althing(store, world, { compatibility, keepDates, configKeys, accept: guarantees })
+    const { compatibility, keepDates, configKeys, serverless } = options
+    return new Althing(store, world, { compatibility, keepDates, configKeys, serverless, accept: guarantees })
   }
   const observers = await observersOf(kind.schemes[0], options)
   const pairedLog = await pairedLogOf(options)
@@ -238,7 +255,7 @@ export async function open(target: string | OwnClient, options: OpenOptions = {}
   try {
     pairedBlobs = await pairedBlobsOf(options)
     const [scheme] = kind.schemes
-    const connect = (world = options.world) => openEngine(kind, url, { ...options, world })
+    const connect = (world = options.world) => openEngine(kind, url, { ...options, world, isServerless })
     const { store, world } = await detached(async () => {
       if (!mayStartWithout(scheme, options) || simulatedPlaceOf(options) !== undefined) return await connect()
       const { openEventually } = await lateModule(() => import('../engines/open/awaited-store.ts'))
@@ -247,6 +264,7 @@ export async function open(target: string | OwnClient, options: OpenOptions = {}
     const isOfProgram =
       !(asCommand in options || asBinding in options) && simulatedPlaceOf(options) === undefined
     if (isOfProgram && scheme !== 'memory') warnOfNoSetting(settingOf(options))
+    if (isOfProgram && scheme !== 'memory' && options.serverless === undefined) warnOfServerlessHost()
     return clientOn({ store, world }, scheme, { ...options, ...observers, pairedLog, pairedBlobs, url })
       .althing
   } catch (error) {
@@ -258,7 +276,7 @@ export async function open(target: string | OwnClient, options: OpenOptions = {}
 async function openEngine(
   kind: ReturnType<typeof engineOf>['kind'],
   url: string,
-  options: OpenOptions,
+  options: OpenOptions & Pick<World, 'isServerless'>,
 ): Promise<Engine> {
   const engine = await kind.open(url, options, declaredAdapters())
   if (keeps(settingOf(options), 'run-tables') || asCommand in options) return engine
@@ -371,6 +389,7 @@ export class Althing {
   readonly #pairedLog: PairedLog | undefined
   readonly #pairedBlobs: PairedBlobs | undefined
   readonly #homes: HomeStores
+  readonly #shifts: WorkCalls | undefined
   #closing: Promise<void> | undefined
   #isLeaving = false
 
@@ -397,6 +416,7 @@ export class Althing {
       | 'homes'
       | 'logger'
       | 'keepDates'
+      | 'serverless'
     > &
       Observers & { pairedLog?: PairedLog; pairedBlobs?: PairedBlobs; url?: string } = {},
   ) {
@@ -409,7 +429,9 @@ export class Althing {
     this.#sentLogs = options.startLogs?.({ store: raw, world: given })
     this.logs = this.#sentLogs ?? ownLog(given.logger)
     const logging = this.#sentLogs === undefined ? given : { ...given, logger: this.#sentLogs }
-    const world = withSettings(logging, options)
+    const serverless = serverlessOf(options.serverless)
+    const shifts = (this.#shifts = serverless && new WorkCalls(logging, serverless.wake))
+    const world = withSettings(shifts ? { ...logging, isServerless: true, shifts } : logging, options)
     this.world = world
     followHealth(raw, world, base, options)
     this.store = new TypedStore(raw, codecFor(world), world.clock, world.timers, world)
@@ -475,6 +497,44 @@ export class Althing {
     if (this.#closing !== undefined) void made.close()
     else this.#failures ??= new FailureReports(this.#parts)
     return made
+  }
+
+  /**
+   * Runs the due jobs, workflow steps, cron runs and repeats that this process defines. It returns when nothing is due
+   * or time is short. Work that is still running then goes back to the store, and uses up no attempt. Any number of
+   * calls and resident workers may run at once.
+   * @throws `invalid-argument` without the `serverless` option of {@link open}, `unavailable` or `closed`.
+   *
+   * @example
+   * ```ts
+   * import { open } from 'althing'
+   * const althing = await open('memory:', { compatibility: '0.7', serverless: true })
+   * const { nextDueMs } = await althing.work({ timeout: '50s' })
+   * console.log(nextDueMs)
+   * await althing.close()
+   * ```
+   */
+  async work(options: WorkOptions): Promise<WorkReport> {
+    const shifts = this.#shiftsFor('work()')
+    const lengthMs = workLengthMs(this.world.clock, options)
+    if (this.#closing !== undefined) throw refusal('closed', 'the client is closed')
+    return await keepingAlive(this.world, shifts.work(lengthMs))
+  }
+
+  /**
+   * Returns a Fetch handler that calls {@link work}, for a platform's cron or delayed messages. It answers 401 to
+   * requests without the secret.
+   * @throws `invalid-argument` for a bad option, or without the `serverless` option of {@link open}.
+   */
+  workRoute(options: WorkRouteOptions): (request: Request) => Promise<Response> {
+    this.#shiftsFor('workRoute()')
+    return workRoute(this.world, (each) => this.work(each), options)
+  }
+
+  #shiftsFor(call: string): WorkCalls {
+    if (this.#shifts !== undefined) return this.#shifts
+    const message = `${call} needs the serverless option of open(); without it, this process works all the time`
+    throw refusal('invalid-argument', message, { field: 'serverless' })
   }
 
   /** True once {@link leave} or {@link drain} was called. The middleware's `/readyz` then returns 503. */
@@ -613,7 +673,8 @@ export function clientOn(
   const althing = new Althing(engine.store, engine.world, options)
   const parts = openedStores.get(engine.store)?.parts as BlockParts
   const { store, world, keeper, program } = parts
-  if (!keeps(world, 'proof-of-death') && scheme !== 'memory' && store.capabilities.sharded !== true)
+  const followsHolders = !keeps(world, 'proof-of-death') && world.isServerless !== true
+  if (followsHolders && scheme !== 'memory' && store.capabilities.sharded !== true)
     keeper.holders = new Holders({ store, world, program, ownsFolder: scheme === 'file' }, (ttlMs, call) =>
       keeper.keep(ttlMs, call),
     )

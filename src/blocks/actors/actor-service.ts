@@ -42,6 +42,7 @@ import type { Peeker } from './calling/peeker.ts'
 import type { ActorDeadLetter } from './effect-types.ts'
 import type { Host } from './hosting/host.ts'
 import type { ActorPeekIdsOptions } from './peek-types.ts'
+import { assertResident } from '../../core/contracts/shifts.ts'
 
 /** The guarantees that this block requires of the engine. */
 export const actorRequirements: Requirements = {
@@ -264,6 +265,7 @@ class OpenActors {
   }
 
   async host(options: ActorHostOptions = {}): Promise<ActorHost> {
+    assertResident(this.#parts.world, 'hosting actors')
     if (!replaces(options)) return await this.#startHost(options, false)
     const { settingsOf } = await lateModule(() => import('./hosting/host.ts'))
     // A call that is refused must leave the old host running.

@@ -38,6 +38,7 @@ import { Requests } from './requests.ts'
 import { StoredBroadcast } from './stored-broadcast.ts'
 import { SubjectTree, wordsOf } from './subject-tree.ts'
 import { Subscription, type SubscriptionHooks } from './subscription.ts'
+import { assertResident } from '../../core/contracts/shifts.ts'
 
 /** The guarantees that this block requires of the engine. */
 export const busRequirements: Requirements = { recipe: 'bus', needs: [] }
@@ -210,6 +211,7 @@ export class BusService extends Service {
     handler: (message: Message<Data>) => unknown,
     options: SubscribeOptions = {},
   ): Promise<Subscription> {
+    assertResident(this.world, 'answering requests on the bus')
     wordsOf('pattern', pattern, true)
     if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
     const handle = inHandlerContext(this.world, handler)

@@ -38,6 +38,7 @@ import { dialectFor } from '../../core/contracts/values.ts'
 import { didYouMean } from '../../core/contracts/no-such-name.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { awaitResult, type ResultOptions } from '../../core/block/result-wait.ts'
+import { assertResident } from '../../core/contracts/shifts.ts'
 
 /** The guarantees that this block requires from the storage engine. */
 export const computeRequirements: Requirements = {
@@ -133,6 +134,7 @@ export class ComputeService extends Service {
    * ```
    */
   async work(options: ComputeWorkerOptions): Promise<ComputeWorker> {
+    assertResident(this.world, 'a compute worker')
     const { ComputeWorker } = await lateModule(() => import('./workers/worker.ts'))
     const machine = await this.whileOpen(options.signal, (signal) =>
       this.#openMachine({ ...options, signal }),

@@ -7,7 +7,7 @@ import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { KeyValue, Operation, TxnReply } from '../../core/contracts/store.ts'
-import { pause } from '../../core/contracts/waiting.ts'
+import { pause, untilFired } from '../../core/contracts/waiting.ts'
 import { timesOfDefinition } from './cron-definition.ts'
 import { decodeState, runKey, scheduleKey } from './cron-keys.ts'
 import { CronRunner, type RunnerOptions, type WriteWith } from './cron-runner.ts'
@@ -17,6 +17,7 @@ import type { CronActive, CronDefinition } from './cron-types.ts'
 import type { AgreedClock } from './instance-clocks.ts'
 import { reportDroppedRuns, writeChange } from './write-change.ts'
 import { wasLost } from '../../core/block/lost-key.ts'
+import type { Shifts } from '../../core/contracts/shifts.ts'
 
 interface Seen {
   readonly state: CronState
@@ -100,6 +101,40 @@ export class CronParticipant {
   start(): Promise<void> {
     this.#taking = this.#takePart().then(() => this.#runner.untilAllEnded())
     return this.#taking
+  }
+
+  /** For a serverless client, in place of `start`. `read` brings the view up to date. */
+  async startInShifts(shifts: Shifts, read: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    const { signal } = this.#stopping
+    const look = async (): Promise<number> => {
+      while (!signal.aborted && !shifts.isShort) {
+        await read(signal)
+        this.#actedOn = 0
+        const waitMs = await this.#step()
+        if (this.#actedOn === 0) return waitMs
+      }
+      return signal.aborted ? Infinity : 0
+    }
+    const runner = this.#runner
+    this.#taking = untilFired(signal).then(() => runner.untilAllEnded())
+    try {
+      await this.#installOnce(read)
+      shifts.due(this.#untilNextMs(this.#state()?.state, this.#options.clock.nowMs()))
+      await shifts.tell()
+      const isBusy = (): boolean => runner.runningIds.length > 0
+      const remove = shifts.add({ look, isBusy, handOver: () => runner.handOver() })
+      this.#installed.resolve()
+      await this.#taking.finally(remove)
+    } catch (error) {
+      this.fail(error)
+    }
+  }
+
+  async #installOnce(read: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    const { signal } = this.#stopping
+    do await read(signal)
+    while (!(await this.#install(this.#state(), this.#options.clock.nowMs())))
+    if (this.#seen === undefined) await read(signal)
   }
 
   /** The view changed: perhaps in what concerns this schedule. */
@@ -221,7 +256,7 @@ export class CronParticipant {
       this.#seen = undefined
     }
     this.#isInstalled = true
-    this.#installed.resolve()
+    if (this.#options.world.shifts === undefined) this.#installed.resolve()
     return true
   }
 

@@ -2,7 +2,7 @@ import { outlastingTtlMs } from '../../core/block/outages.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import { failureLevel } from '../../core/retries/retry-policy.ts'
 import { insist } from '../../core/block/insist.ts'
-import { isAlthingError } from '../../core/contracts/errors.ts'
+import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { jsonBytes } from '../../core/base/json-bytes.ts'
 import type { Operation, Store, TxnReply } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -18,6 +18,10 @@ import { returnRun } from './return-run.ts'
 import { keeps } from '../../core/contracts/compatibility.ts'
 import { RefusalLog, type RefusalWait, refusalIn, refusalWait } from '../../core/retries/refusal-wait.ts'
 import { errorText } from '../../core/base/error-text.ts'
+import { neverFits } from '../../core/contracts/shifts.ts'
+import { withAnySignal } from '../../core/base/any-signal.ts'
+import { createDeferred } from '../../core/base/deferred.ts'
+import type { CronEnd } from './cron-state.ts'
 
 export interface RunnerOptions {
   readonly store: Store
@@ -37,6 +41,8 @@ export class CronRunner {
   readonly #options: RunnerOptions
   readonly #closing = new AbortController()
   readonly #runs = new Map<Promise<void>, string>()
+  /** Each cuts off one run, at the end of a shift. */
+  readonly #cuts = new Set<() => void>()
   readonly #waitsWhenRefused: boolean
   readonly #refusals: RefusalLog
 
@@ -74,6 +80,11 @@ export class CronRunner {
 
   tellToStop(reason: Error): void {
     this.#closing.abort(reason)
+  }
+
+  handOver(): Promise<void> {
+    for (const cut of this.#cuts) cut()
+    return this.untilAllEnded()
   }
 
   async untilAllEnded(): Promise<void> {
@@ -121,7 +132,10 @@ export class CronRunner {
     const hold = new ExclusiveHold({ store, world, keeper, fence, lease, what })
     const running = this.#run(definition, active, hold)
     this.#runs.set(running, active.id)
-    void running.finally(() => this.#runs.delete(running))
+    void running.finally(() => {
+      this.#runs.delete(running)
+      world.shifts?.changed()
+    })
   }
 
   #waitFor(error: unknown, { id, refusedSinceMs }: CronActive, maxAttempts: number): RefusalWait | undefined {
@@ -132,6 +146,26 @@ export class CronRunner {
     return wait
   }
 
+  /** At the end of a shift, a run that has had a whole call has timed out. One that began late waits again. */
+  async #perform(options: Omit<PerformOptions, 'closing'>): Promise<CronEnd | 'handed-over'> {
+    const { shifts, clock } = options.world
+    if (shifts === undefined) return await perform({ ...options, closing: this.#closing.signal })
+    const [sinceMs, late, end] = [
+      clock.monotonicMs(),
+      new AbortController(),
+      createDeferred<CronEnd | 'handed-over'>(),
+    ]
+    const cut = (): void => {
+      const error = neverFits(`the run ${options.active.id} of "${options.name}"`, shifts)
+      end.resolve(shifts.hasHadWholeCall(sinceMs) ? { outcome: 'timed-out', error } : 'handed-over')
+      late.abort(refusal('closed', 'the call of work() is out of time'))
+    }
+    this.#cuts.add(cut)
+    return await withAnySignal([this.#closing.signal, late.signal], (closing) =>
+      Promise.race([end.promise, perform({ ...options, closing })]),
+    ).finally(() => this.#cuts.delete(cut))
+  }
+
   async #run(definition: CronDefinition, active: CronActive, hold: ExclusiveHold): Promise<void> {
     const { store, world, name, run } = this.#options
     const { timeoutMs, backoff, attemptsMax } = definition
@@ -139,9 +173,12 @@ export class CronRunner {
     const waitFor: PerformOptions['waitFor'] = (error) => this.#waitFor(error, active, maxAttempts)
     const levelOf: PerformOptions['levelOf'] = (wish) =>
       failureLevel(maxAttempts, active.attempt - 1 - (active.uncounted ?? 0), backoff && wish)
-    const closing = this.#closing.signal
     try {
-      const end = await perform({ world, name, active, hold, timeoutMs, closing, run, levelOf, waitFor })
+      const end = await this.#perform({ world, name, active, hold, timeoutMs, run, levelOf, waitFor })
+      if (end === 'handed-over') {
+        await hold.release()
+        return void (await returnRun(store, name, active))
+      }
       if (end.outcome === 'timed-out') {
         const { outcome, error = '' } = end
         logUserError(

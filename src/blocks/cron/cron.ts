@@ -27,6 +27,7 @@ import { AgreedClock, beaconClock } from './instance-clocks.ts'
 import { keeps } from '../../core/contracts/compatibility.ts'
 import { callNames, callOptions, checkOptionNames } from '../../core/contracts/call-options.ts'
 import { type Listing, listing } from '../../core/contracts/listing.ts'
+import { readWholeRange } from '../../core/block/range-pages.ts'
 
 const minRecheckMs = 1_000
 
@@ -93,13 +94,20 @@ export class CronService extends Service {
     }
     this.assertOpen()
     if (this.#participantIn(name) !== undefined) throw takesPartAlready(name)
-    detached(() => this.#start())
+    const { shifts } = this.world
+    if (shifts === undefined) detached(() => this.#start())
+    // Without a watch, each schedule reads its own view.
+    const view = shifts === undefined ? this.#view : { kvs: undefined }
+    const read = async (stopping: AbortSignal): Promise<void> => {
+      const { kvs } = await readWholeRange(this.store, cronRange, { signal: stopping })
+      view.kvs = new Map(kvs.map((kv) => [kv.key, kv]))
+    }
     const participant = new CronParticipant({
       store: this.store,
       world: this.world,
       keeper: this.keeper,
       clock: this.#clock,
-      view: this.#view,
+      view,
       instance: this.#instance,
       name,
       definition,
@@ -117,7 +125,8 @@ export class CronService extends Service {
         this.#clock,
       ),
     )
-    void detached(() => participant.start()).then(() => {
+    const taking = shifts ? participant.startInShifts(shifts, read) : detached(() => participant.start())
+    void taking.then(() => {
       if (this.#participantIn(name) === undefined) this.#declarer?.withdraw(name)
       this.held.delete(participant)
       this.#participants.delete(participant)

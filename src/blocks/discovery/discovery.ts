@@ -34,6 +34,7 @@ import { type MaybeStale, readOnce } from '../../core/block/last-known.ts'
 import { callOptions, checkOptionNames } from '../../core/contracts/call-options.ts'
 import { type Listing, listing } from '../../core/contracts/listing.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
+import { assertResident } from '../../core/contracts/shifts.ts'
 
 /** The guarantees that this block requires from the storage engine. */
 export const discoveryRequirements: Requirements = {
@@ -69,6 +70,7 @@ export class Discovery extends Service implements ServiceDirectory {
    * ```
    */
   async register(options: RegisterOptions): Promise<Registration & { close(): Promise<void> }> {
+    assertResident(this.world, 'registering a service')
     this.assertOpen()
     checkOptionNames(
       this.world,

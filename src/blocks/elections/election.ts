@@ -11,6 +11,7 @@ import { leaseTtlMs, randomId, shortText } from '../../core/block/names.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import { callOptions, checkOptionNames } from '../../core/contracts/call-options.ts'
 import { type Listing, listing } from '../../core/contracts/listing.ts'
+import { assertResident } from '../../core/contracts/shifts.ts'
 
 /** The guarantees that this block requires of the engine. */
 export const electionRequirements: Requirements = {
@@ -47,6 +48,7 @@ export class ElectionService extends Service {
    * ```
    */
   async campaign(name: string, options: CampaignOptions = {}): Promise<Leadership> {
+    assertResident(this.world, 'campaigning in an election')
     checkOptionNames(this.world, options, ['candidate', 'value', 'ttl', 'signal'], 'warn')
     const keys = electionKeys(name)
     const candidate = options.candidate ?? randomId(this.world)

@@ -60,6 +60,8 @@ export interface JobNote {
   readonly losses?: number | undefined
   /** How many attempts in a row have ended with the death of their process. It leaves out shutdowns. */
   readonly crashes?: number | undefined
+  /** How many calls of `work()` it has outlasted. One in which it began late counts as a fraction. */
+  readonly overruns?: number | undefined
   /** The delivery in which no other job ran in its worker. */
   readonly aloneIn?: number | undefined
   /** The delivery in which a prefetching worker started the job's last attempt. */

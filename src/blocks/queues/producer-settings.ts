@@ -20,6 +20,7 @@ export async function checkProducerSettings(
 ): Promise<void> {
   const given = [...settingNames, 'keepFor' as const].filter((name) => options[name] !== undefined)
   if (given.length === 0 || hasWorker() || checked.has(link) || link.world.isSimulated === true) return
+  if (link.world.isServerless === true) return
   checked.add(link)
   const members = await firstMembers(link, closing, hasWorker)
   // Workers of 0.3 report neither their version nor their settings.

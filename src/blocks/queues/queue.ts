@@ -52,6 +52,7 @@ import {
   type RepeatOption,
   repeatTimes,
   setRepeat,
+  timesOf,
 } from './repeats.ts'
 import { missedRule } from './missed-repeats.ts'
 import type { JobHandler, JobWorker, WorkerOptions } from './worker.ts'
@@ -68,6 +69,7 @@ import { type JobFilter, type JobSummary } from './job-finder.ts'
 import { awaitResult, type ResultOptions } from '../../core/block/result-wait.ts'
 import { secondConnectionMs } from '../../core/contracts/sql-transaction.ts'
 import { freeCancelledIds, replacesCancelled } from './cancelled-ids.ts'
+import { assertResident } from '../../core/contracts/shifts.ts'
 
 /** Options for `queues.open`. */
 export interface QueueOptions<Payload> extends QueueSettingsOptions {
@@ -254,6 +256,7 @@ export class Queue<Payload = unknown, Result = unknown> {
     const isNew =
       (await this.#intake.add(addition)) ||
       ((await this.#freeIds([options], {})).size > 0 && (await this.#intake.add(addition)))
+    if (this.#world.shifts) await this.#world.shifts.tell()
     return this.#added(options.id ?? addition.job.id, isNew)
   }
 
@@ -300,6 +303,7 @@ export class Queue<Payload = unknown, Result = unknown> {
       )
       if (free.size > 0) await store(additions.filter((each) => !added.has(each) && free.has(each.job.id)))
     }
+    if (this.#world.shifts) await this.#world.shifts.tell()
     return additions.map((each, i) => this.#added(jobs[i]?.id ?? each.job.id, added.has(each)))
   }
 
@@ -366,6 +370,7 @@ export class Queue<Payload = unknown, Result = unknown> {
     const addition = this.#prepared(await this.#encoded(data), job)
     const makeRoom = () => this.#takePlaces(1, job.signal)
     const added = await debounceJob(this.#parts.link, { ...rule, job: addition.job, makeRoom })
+    if (this.#world.shifts) await this.#world.shifts.tell()
     return this.#added(added.id, added.isNew)
   }
 
@@ -397,7 +402,9 @@ export class Queue<Payload = unknown, Result = unknown> {
     checkRepeatId(id)
     assertFits('data', encodeRecord(header, text).length, limitsOf(store.capabilities))
     const code = { declarer: () => this.#parts.declarer(), nowMs: () => world.clock.wallMs() }
-    const isCode = !standalone && options.fence === undefined && !keeps(world, 'declared-schedules')
+    // A declaration lasts as long as its process's lease, and a serverless process holds none.
+    const isData = standalone || options.fence !== undefined || world.isServerless === true
+    const isCode = !isData && !keeps(world, 'declared-schedules')
     const key = keys.of('repeats', keySegment('id', id))
     // Release 0.5 ignored these names here. It had no schedules of workflows.
     const read = (name: 'missed' | 'maxMissed'): unknown =>
@@ -416,6 +423,10 @@ export class Queue<Payload = unknown, Result = unknown> {
     }
     await setRepeat(store, key, schedule, header, text, options, isCode ? code : undefined)
     if (!isCode) this.#parts.withdraw(id)
+    if (world.shifts === undefined) return
+    const nowMs = world.clock.wallMs()
+    world.shifts.due(timesOf(repeatTimes(schedule)).next(nowMs) - nowMs, keys.name)
+    await world.shifts.tell()
   }
 
   /** Removes a schedule, and returns whether it existed. Jobs that it already added remain. */
@@ -509,6 +520,7 @@ export class Queue<Payload = unknown, Result = unknown> {
    */
   async receive(options?: ReceiveOptions): Promise<ReceivedJob<Payload, Result> | undefined> {
     checkOptionNames(this.#world, options, ['timeout', 'signal'])
+    assertResident(this.#world, 'queue.receive()')
     return await this.#whileOpen(options?.signal, (signal) => {
       this.#receiver ??= new Receiver(this.#world, (handler) => this.process(handler, { prefetch: 0 }))
       return this.#receiver.receive({ ...options, signal })

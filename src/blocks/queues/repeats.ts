@@ -350,6 +350,21 @@ export async function addOverdue(link: QueueLink, key: ByteString, call: CallOpt
   }
 }
 
+/** Adds one due occurrence of each repeat. Resolves with the milliseconds until the next may be due. */
+export async function addDueRepeats(link: QueueLink, call: CallOptions): Promise<number> {
+  const { kvs } = await readWholeRange(link.store, link.keys.range('repeats'), call)
+  const nowMs = link.world.clock.wallMs()
+  let soonestMs = Infinity
+  for (const kv of kvs) {
+    const header = headerOf<RepeatHeader>(kv.value)
+    const times = timesOf(header)
+    const leftMs = Math.max(0, times.next(header.lastMs) - nowMs)
+    if (leftMs === 0) await addOccurrence(link, { kv, times }, nowMs, call)
+    soonestMs = Math.min(soonestMs, leftMs)
+  }
+  return soonestMs
+}
+
 /** The payload of a repeat, or `undefined` if there is no such repeat. */
 export async function repeatData(
   { store, keys }: QueueLink,

@@ -48,6 +48,7 @@ import type { SeenRepeats } from './repeats.ts'
 import { warningIfSlow } from '../../core/block/slow-close.ts'
 import { asAttempt } from '../../core/retries/work-attempt.ts'
 import { unlessFailedResponse, wishFor } from '../../core/retries/judge-failure.ts'
+import { addDueJobs, handedOver } from './queue-shifts.ts'
 
 /** Processes a job. Return to complete it, or throw to fail this attempt. */
 export type Handler<Payload> = (job: Delivery<Payload>) => unknown
@@ -81,6 +82,8 @@ export interface WorkerOptions<Payload> {
 }
 
 const vetoRetryMs = 500
+/** A serverless worker has a new name in each call. */
+const maxNames = 1_000
 const newerAfterMs = 10_000
 const workerLost = { reason: 'worker-lost', message: 'its worker stopped or lost its lease' } as const
 const deadMessage = 'a job failed and will not be retried; moving it to the dead-letter queue'
@@ -145,7 +148,13 @@ export class JobWorker<Payload = unknown> {
           ? runAlone(this.#loop, claim, () => this.#work(claim))
           : this.#work(claim),
       recover: (job) => this.#recovery(job),
+      addDue: (status, signal) => addDueJobs(link, status, signal),
+      handOver: (job, hadWholeCall) => {
+        const update = handedOver(link, job, hadWholeCall)
+        return this.#logged(update, noteOf({ ...job, note: update.change.note ?? '' }).failure?.message)
+      },
       onJoin: ({ name }, status) => {
+        if (this.#names.size >= maxNames) this.#names.clear()
         this.#names.add(name)
         return this.#join(status)
       },
@@ -173,6 +182,11 @@ export class JobWorker<Payload = unknown> {
   /** The number of jobs that this worker is running. */
   get active(): number {
     return this.#loop.active
+  }
+
+  /** @internal See `ClaimLoop.countWaiting`. */
+  setWaiting(count: () => number): void {
+    this.#loop.countWaiting = count
   }
 
   /** @internal */

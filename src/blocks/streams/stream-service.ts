@@ -15,6 +15,7 @@ import { checkedKey } from './stream-event.ts'
 import type { StreamJob } from './stream-job.ts'
 import { checkStreamName } from './stream-options.ts'
 import type { JobDescription, JobOptions, JobSummary, SavepointDescription } from './stream-types.ts'
+import { assertResident } from '../../core/contracts/shifts.ts'
 
 /** The engine guarantees that stream jobs need. */
 export const streamRequirements: Requirements = {
@@ -82,6 +83,7 @@ export class StreamService extends Service {
    * ```
    */
   async run(name: string, build: (flow: Flow) => unknown, options: JobOptions = {}): Promise<StreamJob> {
+    assertResident(this.world, 'a stream job')
     checkStreamName('name', name)
     return await this.whileOpen(options?.signal, async (signal) => {
       const { StreamJob } = await lateModule(() => import('./stream-job.ts'))

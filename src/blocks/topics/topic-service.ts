@@ -29,6 +29,7 @@ import {
 import type { ConsumeOptions, TopicOptions } from './topic-types.ts'
 import type { Changes, Target } from './transaction-draft.ts'
 import { Transactions, type TransactionWork } from './transactions.ts'
+import { assertResident } from '../../core/contracts/shifts.ts'
 
 /** The engine guarantees that topics need. */
 export const topicRequirements: Requirements = {
@@ -213,11 +214,13 @@ export class TopicService extends Service {
    * ```
    */
   feed(topic: string, options: ShortRetention<FeedOptions>): Runner {
+    assertResident(this.world, 'a feed')
     return startFeed(this.#access, topic, withFullRetention(options))
   }
 
   /** Writes the topic's messages to keys under a prefix. Start it in any number of processes. */
   sink(topic: string, options: SinkOptions): Runner {
+    assertResident(this.world, 'a sink')
     return startSink(this.#access, topic, options)
   }
 

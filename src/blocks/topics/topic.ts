@@ -51,6 +51,7 @@ import type {
   TopicPublishOptions,
   TopicReadOptions,
 } from './topic-types.ts'
+import { assertResident } from '../../core/contracts/shifts.ts'
 
 export interface TopicParts<Data> {
   readonly store: Store
@@ -185,6 +186,7 @@ export class Topic<Data = unknown> {
    * ```
    */
   process(group: string, handler: MessageHandler<Data>, options: TopicProcessOptions = {}): TopicWorker {
+    assertResident(this.#parts.world, 'processing a topic')
     if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
     const { store, world, format } = this.#parts
     const { retries, consuming } = processSettings(options)

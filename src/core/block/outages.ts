@@ -4,13 +4,20 @@ import type { World } from '../contracts/world.ts'
 import { ttlToOutlastMs } from '../leases/renewal/local-deadline.ts'
 import { insist } from './insist.ts'
 
+const minShiftTtlMs = 3_000
+
 /** The TTL of a lease that owns running work. */
 export function outlastingTtlMs(
-  world: Pick<World, 'compatibility' | 'maxOutageMs' | 'isMaxOutageDefault'>,
+  world: Pick<World, 'compatibility' | 'maxOutageMs' | 'isMaxOutageDefault' | 'shifts'>,
   ttlMs: number,
   isTtlGiven = false,
 ): number {
-  const { maxOutageMs, isMaxOutageDefault } = world
+  const { maxOutageMs, isMaxOutageDefault, shifts } = world
+  if (shifts !== undefined) {
+    const usualMs = outlastingTtlMs({ ...world, shifts: undefined }, ttlMs, isTtlGiven)
+    // No work outlasts its call, so a longer lease would only delay the successor of a killed invocation.
+    return Math.min(usualMs, Math.max(minShiftTtlMs, Math.ceil(shifts.lengthMs)))
+  }
   if (maxOutageMs === undefined || (isTtlGiven && isMaxOutageDefault === true)) return ttlMs
   // Where every lease is renewed after a third of its TTL, it must be longer.
   const neededMs = keeps(world, 'work-leases')

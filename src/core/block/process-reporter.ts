@@ -50,7 +50,8 @@ export class ProcessReporter {
         }
       })
     }
-    this.#running = detached(run)
+    // A serverless client is silent between calls.
+    this.#running = world.isServerless === true ? Promise.resolve() : detached(run)
   }
 
   /** There is something to tell that should not wait. */

@@ -1,3 +1,5 @@
+import type { Shifts } from './shifts.ts'
+
 /**
  * Provides time, randomness, network, disk and threads. Code that uses them only through this interface runs
  * unchanged in the deterministic simulator.
@@ -26,6 +28,10 @@ export interface World {
   readonly compatibility?: Compatibility | undefined
   /** @internal The `keepDates` option of `open`. */
   readonly keepDates?: boolean
+  /** @internal The process may be frozen between calls, so nothing may run in the background. */
+  readonly isServerless?: boolean
+  /** @internal In the blocks of a serverless client: when their workers run. */
+  readonly shifts?: Shifts
 }
 
 /** The release whose behaviour applies where two releases contradict each other. */

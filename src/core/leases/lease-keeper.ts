@@ -240,7 +240,7 @@ export class LeaseKeeper {
     const lease = new KeptLeaseHandle(this.#owner, { lease: id, ttlMs, slot })
     this.#kept.set(id, lease)
     this.#idle.set(id, { lease, sinceMs: this.#world.clock.monotonicMs() })
-    if (this.#idle.size > idleMax) void this.#dropIdle(lease)
+    if (this.#idle.size > idleMax || this.#world.isServerless === true) void this.#dropIdle(lease)
     else this.#idleTimer ??= this.#world.timers.after(idleMs, () => this.#sweepIdle())
   }
 
@@ -354,7 +354,7 @@ export class LeaseKeeper {
 
   #startRenewer(): Renewer {
     const { renewal } = this.#store
-    if (renewal === undefined) return this.#startLoopRenewer()
+    if (renewal === undefined || this.#world.isServerless === true) return this.#startLoopRenewer()
     try {
       return this.#startThread(renewal)
     } catch (error) {

@@ -161,6 +161,12 @@ export function isKafkaUrl(url: string): boolean {
   return /^kafkas?:/.test(url)
 }
 
+/** The world of a client of an outside server. */
+export function serverWorld(options: EngineOptions & Pick<World, 'isServerless'>): World {
+  const { world = quietWorld('.', { logger: options.logger }), isServerless } = options
+  return withCompatibility(isServerless === true ? { ...world, isServerless } : world, options)
+}
+
 function outside(
   schemes: EngineKind['schemes'],
   openStore: (
@@ -173,7 +179,7 @@ function outside(
   return {
     schemes,
     async open(url, options, adapters) {
-      const world = withCompatibility(options.world ?? quietWorld('.', { logger: options.logger }), options)
+      const world = serverWorld(options)
       return {
         world,
         store: await openStore(world, { url, timeoutMs: timeoutMsOf(options) }, options, adapters),

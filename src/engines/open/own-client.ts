@@ -1,9 +1,14 @@
-import { withCompatibility } from '../../core/contracts/compatibility.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { assertKnownOptions, warnOfNoEffect } from '../../core/contracts/known-options.ts'
 import type { PostgresStoreOptions } from '../postgres/options.ts'
 import type { RedisStoreOptions } from '../redis/options.ts'
-import { engineKindOf, type EngineOptions, quietWorld, simulatedPlaceOf, timeoutMsOf } from './open-engine.ts'
+import {
+  engineKindOf,
+  type EngineOptions,
+  serverWorld,
+  simulatedPlaceOf,
+  timeoutMsOf,
+} from './open-engine.ts'
 
 /** These stand for a kind of engine, and must never be dialled. */
 export const ownClientUrls = { pool: 'postgres://own-pool', client: 'redis://own-client' }
@@ -43,8 +48,8 @@ export function engineOf(
   const url = 'pool' in source ? ownClientUrls.pool : ownClientUrls.client
   const kind = engineKindOf(url)
   if (simulatedPlaceOf(options) !== undefined) return { kind, url, source }
-  const open: EngineKind['open'] = async (_url, { world: given }, adapters) => {
-    const world = withCompatibility(given ?? quietWorld('.', { logger: options.logger }), options)
+  const open: EngineKind['open'] = async (_url, given, adapters) => {
+    const world = serverWorld({ ...options, ...given })
     const timeoutMs = timeoutMsOf(options)
     if ('pool' in source) {
       const { connectPostgres } = await import('../postgres/open-postgres-store.ts')

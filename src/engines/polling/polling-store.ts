@@ -36,6 +36,7 @@ import type { ServerCommands, ServerConnection } from './server.ts'
 import { ServerBroadcast } from './server-broadcast.ts'
 import { Upkeep } from './upkeep.ts'
 import { WatchFeed } from './watch-feed.ts'
+import { detached } from '../../core/base/async-context.ts'
 
 type Offers = 'renewal' | 'serverHosts' | 'borrowed' | 'openLog' | 'openBlobs' | 'openJobs' | 'control'
 
@@ -109,7 +110,8 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     this.broadcast = new ServerBroadcast({ calls, connection, broadcasts, capabilities })
     this.#dropHistoryAtMs = history.keepRevisions === 0 && history.keepMs === 0 ? Infinity : -Infinity
     this.#upkeep = new Upkeep(calls, commands, history)
-    this.#upkeep.start()
+    if (calls.world.isServerless === true) this.#upkeep.runOnlyWhile(() => this.#feed.isWatching)
+    else this.#upkeep.start()
     this.plainKeys = options.plainKeys?.(this)
   }
 
@@ -117,6 +119,8 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     validateRange(request)
     const tooLong = this.#tooLong(request, 'range')
     if (tooLong !== undefined) throw tooLong
+    const sweep = this.#upkeep.catchUp(options)
+    if (sweep !== undefined) await sweep
     const reply = isGet(request)
       ? await this.#gets.submit(request.key, options)
       : await this.#calls.repeat(options, (attempt) => this.#commands.range(request, attempt))
@@ -137,10 +141,13 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
 
   async leases(options: ReadOptions = {}, ids?: readonly LeaseId[]): Promise<readonly LeaseStatus[]> {
     const few = fewLeases(ids)
+    const sweep = this.#upkeep.catchUp(options)
+    if (sweep !== undefined) await sweep
     return await this.#calls.repeat(options, (attempt) => this.#commands.leases(attempt, few))
   }
 
   watch(request: WatchRequest): Watch {
+    if (this.#calls.world.isServerless === true) detached(() => this.#upkeep.resume())
     return this.#feed.add(request, this.#tooLong(request, 'watch'))
   }
 
@@ -191,6 +198,8 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     if (tooLarge !== undefined) throw tooLarge
     // Which operations were sent decides how the reply is read: the list is the caller's, and may change meanwhile.
     const sent: TxnMutation = { ...txn, then: [...txn.then], else: [...txn.else] }
+    const sweep = this.#upkeep.catchUp(options)
+    if (sweep !== undefined) await sweep
     const read = isReadOnly(sent) ? withOwnConditions(sent) : undefined
     const reply = read
       ? await this.#calls.repeat(options, (attempt) => this.#commands.readTxn(read, attempt))

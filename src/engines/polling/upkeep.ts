@@ -4,6 +4,9 @@ import type { HistoryBounds } from '../../cluster/store/history-policy.ts'
 import type { Attempt, Calls } from './calls.ts'
 import type { ServerCommands } from './server.ts'
 import { isUnanswered } from '../../core/contracts/store-health.ts'
+import { detached } from '../../core/base/async-context.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
+import { untilAborted } from '../../core/contracts/waiting.ts'
 
 /** No client waits longer than this before it looks for leases that are over. */
 export const sweepMsMax = 500
@@ -11,6 +14,7 @@ const sweepMsMin = 5
 const historyMs = 30_000
 const purgePauseMs = 50
 const attemptMs = 5_000
+const catchUpMs = 2_000
 
 type UpkeepCommands = Pick<ServerCommands<never, never, never, never>, 'endLeases' | 'shortenHistory'>
 
@@ -24,6 +28,11 @@ export class Upkeep {
   readonly #bounds: HistoryBounds
   readonly #sweep: Chore
   readonly #history: Chore
+  /** Set in a serverless client, which does upkeep only while somebody watches. */
+  #isWanted: (() => boolean) | undefined
+  #sweptAtMs = -Infinity
+  #shortenedAtMs = -Infinity
+  #catchingUp: Promise<unknown> | undefined
   #isClosed = false
 
   constructor(calls: Calls<never, unknown>, commands: UpkeepCommands, bounds: HistoryBounds) {
@@ -39,6 +48,35 @@ export class Upkeep {
     // Ahead of the client's first call, which may be a script's only try for a lock.
     void this.#endLeases()
     this.#history.within(historyMs * this.#world.random.float())
+  }
+
+  /** In place of `start`: the upkeep then runs only while `isWanted`, and in {@link catchUp}. */
+  runOnlyWhile(isWanted: () => boolean): void {
+    this.#isWanted = isWanted
+  }
+
+  /** It may be wanted again. */
+  resume(): void {
+    const nowMs = this.#world.clock.monotonicMs()
+    this.#sweep.within(Math.max(0, this.#sweptAtMs + sweepMsMax - nowMs))
+    this.#history.within(Math.max(0, this.#shortenedAtMs + historyMs - nowMs))
+  }
+
+  /** No other client may have been awake, so a call could find the keys of expired leases. Never rejects. */
+  catchUp(options: CallOptions): Promise<unknown> | undefined {
+    const { clock } = this.#world
+    if (this.#isWanted === undefined || clock.monotonicMs() - this.#sweptAtMs < 2 * sweepMsMax)
+      return undefined
+    const sweep = () =>
+      this.#calls.repeat({ timeoutMs: catchUpMs }, (attempt) => this.#commands.endLeases(attempt))
+    // After a restart, the first sweep only extends leases. The call itself reports a failure.
+    this.#catchingUp ??= detached(() => sweep().then((nextMs) => (nextMs === 0 ? sweep() : nextMs)))
+      .catch(() => {})
+      .then(() => {
+        this.#sweptAtMs = clock.monotonicMs()
+        this.#catchingUp = undefined
+      })
+    return untilAborted(this.#catchingUp, options.signal).catch(() => {})
   }
 
   /** A lease that ends in `ms` was granted: there may be no other client that looks so soon. */
@@ -58,14 +96,18 @@ export class Upkeep {
   }
 
   async #endLeases(): Promise<void> {
+    if (this.#isWanted?.() === false) return
     const next = await this.#tried((attempt) => this.#commands.endLeases(attempt))
+    this.#sweptAtMs = this.#world.clock.monotonicMs()
     // Half of the longest wait at least: clients that began together must not go on together.
     const longest = sweepMsMax * (0.5 + this.#world.random.float() / 2)
     this.#sweep.within(next === undefined ? longest : Math.min(longest, Math.max(sweepMsMin, next)))
   }
 
   async #shortenHistory(): Promise<void> {
+    if (this.#isWanted?.() === false) return
     const hasMore = await this.#tried((attempt) => this.#commands.shortenHistory(this.#bounds, attempt))
+    if (hasMore !== true) this.#shortenedAtMs = this.#world.clock.monotonicMs()
     const jitter = 0.5 + this.#world.random.float()
     this.#history.within((hasMore === true ? purgePauseMs : historyMs) * jitter)
   }

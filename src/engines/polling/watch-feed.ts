@@ -86,6 +86,10 @@ export class WatchFeed {
     })
   }
 
+  get isWatching(): boolean {
+    return this.#watches.size > 0
+  }
+
   /** `problem`: what this server has against the request. */
   add(request: WatchRequest, problem?: AlthingError): Watch {
     const watch = new PolledWatch(request, {

@@ -40,6 +40,12 @@ const recreation = (place: Place): string => `do $do$ begin
     ) steps(place, sql) order by place), '; ');
 end $do$`
 
+export function alterationsQuery(place: Place): string {
+  const { schema } = place
+  return `select substring(prosrc from '"([a-z0-9_]+)"[.]epoch') as "firstName", array_to_string(array(select ${handOver} ${orphans(place)}), '; ') as repair
+from pg_proc where proname = 'keep_alive' and pronamespace = to_regnamespace('${schema}')`
+}
+
 /**
  * Looks for changes by an administrator that PostgreSQL does not carry through. After a rename, the functions still name
  * the old schema, which may now be another store. After the tables change owner, views and functions keep the old one.
@@ -49,9 +55,8 @@ export async function checkAlteredSchema(
   place: Place,
   mayMigrate: boolean,
 ): Promise<void> {
-  const { name, schema } = place
-  const text = `select substring(prosrc from '"([a-z0-9_]+)"[.]epoch') as "firstName", array_to_string(array(select ${handOver} ${orphans(place)}), '; ') as repair
-from pg_proc where proname = 'keep_alive' and pronamespace = to_regnamespace('${schema}')`
+  const { name } = place
+  const text = alterationsQuery(place)
   const { firstName, repair } = (await client.query({ text, types })).rows[0] ?? {}
   if (typeof firstName === 'string' && firstName !== name)
     throw refusal(

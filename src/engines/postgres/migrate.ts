@@ -83,6 +83,16 @@ export async function pendingCreation(
   return version < newest ? beginCreation(place, series.table) + transactions.join('\n') : ''
 }
 
+export function planQuery(place: Place, { table, migrations }: MigrationSeries, hasTable: boolean): string {
+  const all = migrations(place)
+  const columns = all.map(({ isApplied }, i) => `${isApplied ?? `${i} < recorded`} as "${i}"`)
+  const knownLevels = `${levelVersionBase + 2} and ${levelVersionBase + newestFormatLevel}`
+  const recorded = hasTable
+    ? `coalesce(max(version), 0) from ${place.schema}.${table} where version not between ${knownLevels}`
+    : '0'
+  return `select recorded, ${columns.join(', ')} from (select ${recorded}) v(recorded)`
+}
+
 async function planOf(
   client: PostgresClient,
   place: Place,
@@ -92,15 +102,7 @@ async function planOf(
   const { hasTable } = found ?? (await lookAt(client, place, table))
   const all = migrations(place)
   const newest = all.filter(({ isApplied }) => isApplied === undefined).length
-  const columns = all.map(({ isApplied }, i) => `${isApplied ?? `${i} < recorded`} as "${i}"`)
-  const knownLevels = `${levelVersionBase + 2} and ${levelVersionBase + newestFormatLevel}`
-  const recorded = hasTable
-    ? `coalesce(max(version), 0) from ${place.schema}.${table} where version not between ${knownLevels}`
-    : '0'
-  const [row] = await run(
-    client,
-    `select recorded, ${columns.join(', ')} from (select ${recorded}) v(recorded)`,
-  )
+  const [row] = await run(client, planQuery(place, { table, migrations: () => all }, hasTable))
   const version = Number(row?.recorded)
   if (version > newest) throw tooNew(place, table, version, newest)
   const isDue = all.map((_, i) => row?.[i] !== true)
@@ -151,6 +153,12 @@ async function update(
 const holds = async (client: PostgresClient, condition: string): Promise<boolean> =>
   (await run(client, `select ${condition} as holds`))[0]?.holds === true
 
+export function earlierSchemaQuery({ schema }: Pick<Place, 'schema'>): string {
+  const table = `${schema}.migrations`
+  return `select pg_has_role(relowner, 'usage') as owned from pg_class
+where oid = to_regclass('${table}') and obj_description(oid, 'pg_class') is null and to_regclass('${schema}.job_migrations') is null`
+}
+
 /** Whether 0.1 may have been the last release to use the schema. True only once, if this role may change the schema. */
 export async function adoptEarlierSchema(
   client: PostgresClient,
@@ -158,24 +166,21 @@ export async function adoptEarlierSchema(
   mayMigrate: boolean,
 ): Promise<boolean> {
   const table = `${schema}.migrations`
-  const [found] = await run(
-    client,
-    `select pg_has_role(relowner, 'usage') as owned from pg_class
-where oid = to_regclass('${table}') and obj_description(oid, 'pg_class') is null and to_regclass('${schema}.job_migrations') is null`,
-  )
+  const [found] = await run(client, earlierSchemaQuery({ schema }))
   // Without the mark, the next open only warns again.
   if (mayMigrate && found?.owned === true) await run(client, releaseMark(table)).catch(() => {})
   return found !== undefined
 }
 
+export function tableQuery(place: Place, table: string): string {
+  return `select ${hasSharedSyncs(place.schema)} as marks, count(*) as columns, count(*) filter (
+  where attname in ('name', 'applied_at') or attname = 'version' and atttypid = 'int'::regtype
+) as ours from pg_attribute where attrelid = to_regclass('${place.schema}.${table}')`
+}
+
 /** Many applications have a table named `migrations` too. */
 async function lookAt(client: PostgresClient, place: Place, table: string): Promise<Found> {
-  const [row] = await run(
-    client,
-    `select ${hasSharedSyncs(place.schema)} as marks, count(*) as columns, count(*) filter (
-  where attname in ('name', 'applied_at') or attname = 'version' and atttypid = 'int'::regtype
-) as ours from pg_attribute where attrelid = to_regclass('${place.schema}.${table}')`,
-  )
+  const [row] = await run(client, tableQuery(place, table))
   const hasTable = row?.columns !== 0
   if (hasTable && row?.ours !== 3) throw nameTaken(place, `the table ${table} belongs to another program`)
   return { hasTable, hasMarks: row?.marks === true }

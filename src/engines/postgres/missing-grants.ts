@@ -3,14 +3,18 @@ import { type PostgresClient, types } from './library.ts'
 import type { Place } from './place.ts'
 import { canCall } from './sql/catalog.ts'
 
-/** Extends a role's grants on the tables to their views. Refuses a writer whose calls would fail halfway for lack of a grant. */
-export async function checkGrants(client: PostgresClient, { name, schema }: Place): Promise<void> {
-  const text = `select string_agg(distinct relation, ', ') as missing, has_table_privilege('${schema}.keys', 'update') as writes,
+export function grantsQuery({ schema }: Pick<Place, 'schema'>): string {
+  return `select string_agg(distinct relation, ', ') as missing, has_table_privilege('${schema}.keys', 'update') as writes,
   ${canCall(schema, 'grant_views')} as "canGrant"
 from (values ('meta', '{select,update}'::text[]), ('leases', '{select,insert,update,delete}'), ('flushed', '{select,insert}'), ('watched_spans', '{select}'))
   needs(relation, privileges), unnest(privileges) privilege
 where current_setting('transaction_read_only') = 'off'
   and has_table_privilege('${schema}.keys', privilege) and not has_table_privilege(to_regclass('${schema}.' || relation), privilege)`
+}
+
+/** Extends a role's grants on the tables to their views. Refuses a writer whose calls would fail halfway for lack of a grant. */
+export async function checkGrants(client: PostgresClient, { name, schema }: Place): Promise<void> {
+  const text = grantsQuery({ schema })
   const read = async () => (await client.query({ text, types })).rows[0] ?? {}
   let found = await read()
   if (found.missing !== null && found.canGrant === true) {

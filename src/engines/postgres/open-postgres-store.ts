@@ -38,6 +38,7 @@ import { PostgresNotices } from './postgres-notices.ts'
 import { type SchemaFeatures, schemaFeatures, unsharedSyncs } from './schema-features.ts'
 import type { EngineControl } from '../../core/contracts/engine-control.ts'
 import { sealing } from './sql/sealing.ts'
+import { type Prefetched, prefetchChecks } from './prefetched-checks.ts'
 
 export type { PostgresStoreOptions }
 /** A store in PostgreSQL; see `docs/engines/postgres.md`. */
@@ -109,13 +110,14 @@ async function openOn(
   const prepare = preparing(world, checked, onPrimary)
   const setUp = settingUp(world, checked, connection)
   try {
-    const { capabilities, host, isPooled, ...functions } = await onPrimary(setUp)
+    const { capabilities, host, isPooled, prefetched, ...functions } = await onPrimary(setUp)
     warnOfServer(world, capabilities, connection)
     const calls = new Calls(world, connection, timeoutMs)
     const sharesPoll = isPooled && functions.sharesSyncs === true && !keeps(world, 'pooler-polls')
     const poll = sharesPoll ? new SharedPoll(calls, place.schema) : undefined
     const commands = new PostgresCommands(calls, place, connection.timeline, { ...functions, poll })
-    await sweepFirst(calls, commands)
+    // A serverless client sweeps before its first call instead.
+    if (world.isServerless !== true) await sweepFirst(calls, commands)
     const renewal = await postgresRenewal(world, checked, closing.signal)
     const shared = { world, connection, poll, place, timeoutMs, closing: closing.signal, prepare }
     const openJobs = (): Promise<JobStore> => postgresJobs?.({ ...shared, store }) ?? noAdapter('queues')
@@ -129,7 +131,7 @@ async function openOn(
       control: {
         ...identityControl(calls, commands, connection),
         ...migrationControl(() => ({ ...shared, store }), adapters, onPrimary),
-        ...formatControl(() => ({ ...shared, store }), adapters),
+        ...formatControl(() => ({ ...shared, store }), adapters, prefetched),
       },
       openJobs,
       openLog: postgresLog && (() => postgresLog({ ...shared, store })),
@@ -138,7 +140,7 @@ async function openOn(
       borrowed: 'pool' in source ? { connection: pool, closers: ['end'] } : undefined,
       ...renewal,
     })
-    if ('pool' in source || isPooled)
+    if (('pool' in source || isPooled) && prefetched.hasJobTables !== true)
       await prepareBlocks([openJobs, () => postgresLog?.({ ...shared, store, needsTables: true })])
     return store
   } catch (error) {
@@ -151,18 +153,22 @@ type SetUp = Awaited<ReturnType<typeof prepareSchema>> & {
   readonly capabilities: ReturnType<typeof capabilitiesOf>
   readonly host: string | undefined
   readonly isPooled: boolean
+  readonly prefetched: Omit<Prefetched, 'client'>
 }
 
 /** Examines the server, prepares the schema and adopts its timeline. */
 function settingUp(world: World, checked: CheckedOptions, connection: PostgresConnection): Work<SetUp> {
   return async (client, settings) => {
-    const found = capabilitiesOf(await withReplication(client, settings, checked))
-    const features = await prepareSchema(world, client, checked)
+    const { client: checks, ...prefetched } =
+      world.isServerless === true ? await prefetchChecks(client, checked.place) : { client }
+    const found = capabilitiesOf(await withReplication(checks, settings, checked))
+    const features = await prepareSchema(world, checks, checked)
     await connection.timeline.adopt(client)
     return {
       capabilities: found,
       host: client.host,
       isPooled: !isDirect(client, settings.pid),
+      prefetched,
       ...features,
     }
   }
@@ -197,10 +203,15 @@ function migrationControl(
   }
 }
 
-function formatControl(access: () => PostgresAccess, adapters: EngineAdapters): EngineControl {
+function formatControl(
+  access: () => PostgresAccess,
+  adapters: EngineAdapters,
+  { hasFormatLevel }: SetUp['prefetched'],
+): EngineControl {
   const open = adapters.postgresRuns?.bind(adapters)
   if (open === undefined) return {}
   const runFormat = () => open(access())
+  if (hasFormatLevel === true) return { runFormat }
   return { runFormat, beginAtNewestLevel: async () => await (await runFormat()).beginIfNew() }
 }
 

@@ -13,13 +13,17 @@ export interface SchemaFeatures {
   readonly sharesSyncs?: boolean
 }
 
+export function featuresQuery({ schema }: Pick<Place, 'schema'>): string {
+  return `select ${canCall(schema, plainTxnFunction)} as "hasPlainTxn", ${canCall(schema, 'read_history')} as "hasReadHistory",
+  ${canCall(schema, 'read_page')} as "hasReadPage",
+  ${canCall(schema, 'late_batch')} as "sharesSyncs", ${isMixed(schema)} as mixed`
+}
+
 export async function schemaFeatures(
   client: PostgresClient,
   { name, schema }: Place,
 ): Promise<SchemaFeatures> {
-  const text = `select ${canCall(schema, plainTxnFunction)} as "hasPlainTxn", ${canCall(schema, 'read_history')} as "hasReadHistory",
-  ${canCall(schema, 'read_page')} as "hasReadPage",
-  ${canCall(schema, 'late_batch')} as "sharesSyncs", ${isMixed(schema)} as mixed`
+  const text = featuresQuery({ schema })
   const { mixed, ...features } = (await client.query({ text, types })).rows[0] ?? {}
   if (mixed !== true) return features
   throw diverged(

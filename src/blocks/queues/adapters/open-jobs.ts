@@ -7,6 +7,7 @@ import { pause, untilAborted } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { prefixOf } from '../model/layout.ts'
 import { atomicJobsIn, StoreJobs } from './store/store-jobs.ts'
+import { noteDueJobs } from './due-jobs.ts'
 
 const reopenMs = 1_000
 
@@ -32,7 +33,14 @@ class LateJobs implements SqlJobStore {
     return this.#jobs?.atomicJobsMax ?? atomicJobsIn(limitsOf(this.#store.capabilities).txnOperationsMax)
   }
 
-  readonly run: JobStore['run'] = (steps, call) => this.#use(call, (jobs) => jobs.run(steps, call))
+  readonly run: JobStore['run'] = (steps, call) => {
+    const running = this.#use(call, (jobs) => jobs.run(steps, call))
+    if (this.#world.shifts === undefined) return running
+    return running.then((replies) => {
+      noteDueJobs(this.#world, steps, replies)
+      return replies
+    })
+  }
   readonly get: JobStore['get'] = (queue, ids, call) => this.#use(call, (jobs) => jobs.get(queue, ids, call))
   readonly list: JobStore['list'] = (queue, query, call) =>
     this.#use(call, (jobs) => jobs.list(queue, query, call))

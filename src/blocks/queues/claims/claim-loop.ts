@@ -10,17 +10,20 @@ import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { keeps } from '../../../core/contracts/compatibility.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { ClaimReply, JobCommand, QueueStatus, StoredJob } from '../../../core/contracts/job-store.ts'
-import { pause, settledWithin } from '../../../core/contracts/waiting.ts'
+import { pause, settledWithin, untilFired } from '../../../core/contracts/waiting.ts'
 import type { Timer } from '../../../core/contracts/world.ts'
 import type { KeptLease } from '../../../core/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
 import type { Claimer } from '../job-batcher.ts'
-import type { QueueLink } from '../queue-link.ts'
+import type { JobUpdate, QueueLink } from '../queue-link.ts'
 import { Chore } from './chore.ts'
 import { Claim, type ClaimOwner, isSameDelivery, unchanged } from './claim.ts'
 import { ClaimSizer, holdMs } from './claim-sizer.ts'
 import { type MemberParts, Membership } from './membership.ts'
 import { Wakeups } from './wakeups.ts'
+import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
+import type { Shifts } from '../../../core/contracts/shifts.ts'
+import { unclaimed } from '../upgrade/job-lender.ts'
 
 export interface ClaimLoopOptions extends MemberParts {
   readonly keeper: LeaseKeeper
@@ -44,6 +47,10 @@ export interface ClaimLoopOptions extends MemberParts {
   onShort?(reply: ClaimReply): void
   /** Joining or claiming failed, and is tried again. */
   onError?(error: unknown): void
+  /** In a shift: adds the jobs that are due but not yet in the queue. Resolves with the milliseconds until more are. */
+  addDue?(status: QueueStatus, signal: AbortSignal): Promise<number>
+  /** Ends a delivery that the end of a shift has cut off. Default: the job goes back as it came. */
+  handOver?(job: StoredJob, hadWholeCall: boolean): JobUpdate
 }
 
 const retryMs = 500
@@ -64,6 +71,8 @@ const alarmMsMax = 3_600_000
 export class ClaimLoop implements Claimer, ClaimOwner {
   readonly link: QueueLink
   readonly closed: Promise<void>
+  /** How many of the running handlers only wait. They do not keep a shift going. */
+  countWaiting: (() => number) | undefined
   readonly #options: ClaimLoopOptions
   readonly #closing = sharedAbortController()
   #ready: Claim[] = []
@@ -97,6 +106,11 @@ export class ClaimLoop implements Claimer, ClaimOwner {
   #sliceEndMs: number | undefined
   #alarm: Timer | undefined
   #hasAlarmRung = false
+  /** Only in shifts: the current attempt to join. */
+  #joining: Deferred<Membership> | undefined
+  /** Only in shifts: when the last claim has said to ask again, on the monotonic clock. */
+  #dueMs = Infinity
+  #claimError: unknown
 
   constructor(options: ClaimLoopOptions) {
     this.link = options.link
@@ -104,7 +118,8 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     this.#concurrency = options.concurrency
     this.#prefetch = options.prefetch
     this.#sizer = options.sizesClaims === true ? new ClaimSizer(this.link.world.clock) : undefined
-    this.closed = detached(() => this.#run())
+    const { shifts } = this.link.world
+    this.closed = detached(() => (shifts === undefined ? this.#run(this.closing) : this.#runInShifts(shifts)))
   }
 
   /** A signal that fires when the worker closes. */
@@ -201,7 +216,12 @@ export class ClaimLoop implements Claimer, ClaimOwner {
   claimed(reply: ClaimReply): void {
     if (reply.hasNoMeta) this.link.holds.foundNone(this.#askedAtMs)
     this.#keepSetsYoung(reply.jobs.length)
-    const { clock, timers } = this.link.world
+    const { clock, timers, shifts } = this.link.world
+    if (shifts !== undefined) {
+      this.#dueMs = clock.monotonicMs() + (reply.retryAfterMs ?? Infinity)
+      // They go back, and the shift may have made its last look.
+      if (reply.jobs.length > 0 && shifts.isShort) shifts.due(0)
+    }
     const startByMs =
       this.#sizer !== undefined && this.#prefetch > 0 ? clock.monotonicMs() + holdMs : undefined
     if (this.#running.size + this.#ready.length === 0) this.#sizer?.becameBusy()
@@ -234,6 +254,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     if (!isAlthingError(error) || error.outcome !== 'none') this.#doubt()
     if (isAlthingError(error, 'closed')) return
     this.#isBackingOff = true
+    this.#claimError = error
     this.#wakeAfter(retryMs + this.#report(error))
     microtask(() => this.#options.onError?.(error))
   }
@@ -282,13 +303,72 @@ export class ClaimLoop implements Claimer, ClaimOwner {
   }
 
   get #room(): number {
-    const most = this.#concurrency === 0 || this.#isSuspended ? 0 : this.#concurrency + this.#prefetch
+    const isHalted = this.#isSuspended || this.link.world.shifts?.isShort === true
+    const most = this.#concurrency === 0 || isHalted ? 0 : this.#concurrency + this.#prefetch
     return most - this.#running.size - this.#ready.length
   }
 
-  async #run(): Promise<void> {
+  async #runInShifts(shifts: Shifts): Promise<void> {
+    let serving: Promise<void> | undefined
+    const serve = async (signal: AbortSignal): Promise<void> => {
+      this.#expectJoin()
+      // The last shift may have run out of time while it left.
+      await serving
+      await this.#run(signal)
+    }
+    const remove = shifts.add({
+      queue: this.link.keys.name,
+      serve: (ended) => (serving = withAnySignal([ended, this.closing], serve)),
+      look: (signal) => this.#look(signal),
+      isBusy: () => this.#begun.size + this.#ready.length > (this.countWaiting?.() ?? 0),
+      wake: () => this.#wake(),
+      handOver: () => this.#handOver(shifts),
+    })
+    await untilFired(this.closing)
+    remove()
+    await serving
+  }
+
+  #expectJoin(): void {
+    this.#joining = createDeferred()
+    this.#joining.promise.catch(() => {})
+  }
+
+  /** Does once, and awaits, all that the background work of a resident worker would. */
+  async #look(signal: AbortSignal): Promise<number> {
+    const { link } = this
+    const member = await Promise.race([this.#joining?.promise, untilFired(this.closing)])
+    if (!member || !this.isTaking) return Infinity
+    const status = await link.status({ signal })
+    const [addMs] = await Promise.all([this.#options.addDue?.(status, signal), member.recoverLost(status)])
+    this.#dueMs = 0
+    this.#wake()
+    // First the call in flight, then the one with this claim.
+    await link.batcher.sent()
+    await link.batcher.sent()
+    if (this.#isBackingOff) throw this.#claimError
+    return Math.max(0, Math.min(addMs ?? Infinity, this.#dueMs - link.world.clock.monotonicMs()))
+  }
+
+  async #handOver(shifts: Shifts): Promise<void> {
+    const { handOver = (job) => ({ change: unclaimed(job) }) } = this.#options
+    const reason = refusal('closed', 'the call of work() is out of time; another one repeats this work')
+    if (this.#ready.length > 0) this.#returnReady()
+    const ends = [...this.#running].map((claim) => {
+      const hadWholeCall = shifts.hasHadWholeCall(claim.beganMs)
+      // This end must come before the failure of the aborted handler.
+      const ended = claim.end((job) => handOver(job, hadWholeCall))
+      claim.lost.abort(reason)
+      return ended
+    })
+    await Promise.allSettled(ends)
+    // A handler that ignores its signal must not keep the next shift going.
+    this.#begun.clear()
+    for (const resolve of this.#onIdle.splice(0)) resolve()
+  }
+
+  async #run(signal: AbortSignal): Promise<void> {
     const { keeper, ttlMs, isTtlGiven } = this.#options
-    const signal = this.closing
     while (!signal.aborted) {
       let delayMs = retryMs
       try {
@@ -299,7 +379,9 @@ export class ClaimLoop implements Claimer, ClaimOwner {
         if (signal.aborted || isAlthingError(error, 'closed')) break
         delayMs += this.#report(error)
         this.#options.onError?.(error)
+        this.#joining?.reject(error)
       }
+      if (this.#joining !== undefined && !signal.aborted) this.#expectJoin()
       await pause(this.link.world, delayMs, signal)
     }
   }
@@ -339,6 +421,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
       upgrades.followOldProducers(queue, signal, wake)
       const wakeups = new Wakeups(this.link, member, { wake, check })
       this.#wakeups = wakeups
+      this.#joining?.resolve(member)
       this.#wakeAfter(0)
       const onLook = (status: QueueStatus): void => {
         const stored = status.workers[member.name] ?? 0
@@ -439,6 +522,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     this.#returning += 1
     void Promise.all(this.#ready.splice(0).map(({ job }) => this.#giveBack(job))).then(() => {
       this.#returning -= 1
+      this.link.world.shifts?.changed()
       this.#wake()
     })
   }
@@ -481,6 +565,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
       const claim = this.#ready.shift() as Claim
       this.#running.add(claim)
       this.#begun.add(claim)
+      if (this.#joining !== undefined) claim.beganMs = this.link.world.clock.monotonicMs()
       // A start ages against the rate from the job's next change.
       if (claim.isRated) claim.change((job) => ({ change: unchanged(job) })).catch(() => {})
       const forget = (): void => this.#forget(claim)
@@ -504,6 +589,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     if (!claim.isOver && claim.job.worker === this.#member?.name) void this.#giveBack(claim.job, true)
     this.free(claim)
     this.#begun.delete(claim)
+    this.link.world.shifts?.changed()
     if (this.#begun.size === 0) for (const resolve of this.#onIdle.splice(0)) resolve()
   }
 }

@@ -39,6 +39,8 @@ export class Claim {
   readonly startByMs: number | undefined
   /** When a look at the running jobs first missed a sign of life, on the monotonic clock. Each sign clears it. */
   silentSinceMs: number | undefined
+  /** When its handler began, on the monotonic clock. Only a serverless client notes it. */
+  beganMs = 0
   readonly #owner: ClaimOwner
   #changing: Promise<unknown> | undefined
 

@@ -121,8 +121,7 @@ export class Membership {
     const looking = new Chore(link, this.signal, async () => {
       const status = await link.status({ signal: this.signal })
       onLook(status)
-      for (const [worker, jobs] of Object.entries(status.workers))
-        if (jobs > 0 && !this.#members.includes(worker)) await this.#recoverIfGone(worker, jobs)
+      await this.recoverLost(status)
       await this.#report(status)
     })
     const barring = new Chore(link, this.signal, () => this.#barOldDispatcher([]))
@@ -145,6 +144,12 @@ export class Membership {
         reject,
       )
     })
+  }
+
+  /** Takes back the jobs of the workers that are gone. */
+  async recoverLost({ workers }: QueueStatus): Promise<void> {
+    for (const [worker, jobs] of Object.entries(workers))
+      if (jobs > 0 && !this.#members.includes(worker)) await this.#recoverIfGone(worker, jobs)
   }
 
   /** Ends the deliveries of a worker that is gone. */

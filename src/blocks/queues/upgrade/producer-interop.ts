@@ -76,7 +76,7 @@ export class ProducerInterop {
 
   /** Call it at each add. The queue is checked soon, and then ever less often until it has a new worker. */
   used(): void {
-    if (this.#isUsed) return
+    if (this.#isUsed || this.#link.world.isServerless === true) return
     this.#isUsed = true
     if (this.#timer === undefined || this.#idleMs > 0) this.#patrolAfter(this.#isSettled ? settledMs : soonMs)
     this.#idleMs = 0

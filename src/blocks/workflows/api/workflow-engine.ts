@@ -20,6 +20,8 @@ import { HeldTasks } from '../adapters/leveled/held-tasks.ts'
 import { LeveledRunStore } from '../adapters/leveled/leveled-run-store.ts'
 import type { TableJobs } from '../storage/run-tables.ts'
 import type { RunLevel } from '../adapters/leveled/run-level.ts'
+import { upkeepDuty } from '../../../core/serverless/upkeep-duty.ts'
+import { tellingOfWakes } from '../storage/told-wakes.ts'
 
 /** The life cycle of the service. */
 interface Owner {
@@ -50,7 +52,7 @@ export class WorkflowEngine {
     const jobs = testJobs ?? this.queues
     const hasLevels = 'additionsOf' in jobs && store.control?.runFormat !== undefined
     const leveled = hasLevels ? new LeveledRunStore(options, jobs as KeyedJobs & TableJobs) : undefined
-    const runs = leveled ?? new KeyRunStore(options, jobs)
+    const runs = tellingOfWakes(world, leveled ?? new KeyRunStore(options, jobs))
     const ownTasks = leveled && !testJobs ? new HeldTasks(world, leveled.level, this.queues) : undefined
     this.level = leveled?.level
     const isInMemory = store.capabilities.durability === 'memory'
@@ -105,13 +107,14 @@ export class WorkflowEngine {
     if (this.#swept.has(expiry)) return
     this.#swept.add(expiry)
     const { store, world } = this.parts
+    const sweep = (signal: AbortSignal) => expiry.sweep(store, world.clock.wallMs(), signal)
+    if (world.shifts !== undefined)
+      return void this.#owner.held.set(expiry, world.shifts.add(upkeepDuty(world, sweepMs, sweep)))
     this.inBackground(async (signal) => {
       for (; !signal.aborted; await pause(forUpkeep(world), sweepMs * (0.5 + world.random.float()), signal))
-        await expiry
-          .sweep(store, world.clock.wallMs(), signal)
-          .catch((error: unknown) =>
-            loopFailed(world, signal, 'could not remove old transaction records', error),
-          )
+        await sweep(signal).catch((error: unknown) =>
+          loopFailed(world, signal, 'could not remove old transaction records', error),
+        )
     })
   }
 

@@ -31,6 +31,7 @@ import { keeps } from '../../../core/contracts/compatibility.ts'
 import type { RunChange } from '../storage/run-store.ts'
 import type { StoreChanges } from '../storage/store-changes.ts'
 import { type Attempts, isCommit, placeOf, stepKeyOf, type StepRecord } from '../model/run-record.ts'
+import { countOverruns } from './overruns.ts'
 
 export interface ActivityOptions extends AttemptLimits {
   /** Gets `data` if the activity is atomic. */
@@ -259,6 +260,7 @@ export class Activity {
     if (work === step) this.#arrangeStops(attempt)
     attempts.set(attempt, work === step ? step : undefined)
     const context = this.#contextOf(attempt)
+    const stopCounting = world.shifts && countOverruns(world.shifts, this.#execution, attempt, step, work)
     try {
       return await traceOperation({ name, subject: step.name }, () => {
         traceWorkflow(this.#execution.journal.path)
@@ -269,6 +271,7 @@ export class Activity {
       draws.mayStepHaveDrawn ||= !attempt.hasStopped
       if (work.state === 'open') draws.record(step, work)
       attempts.delete(attempt)
+      stopCounting?.()
     }
   }
 

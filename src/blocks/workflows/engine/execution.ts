@@ -85,6 +85,7 @@ export class Execution {
   yields(): boolean {
     const { parts, path, record } = this.journal
     if (this.pass.spoiled > 0) return (this.hasYielded = true)
+    if (this.world.shifts?.isShort === true && !isCommit(record)) return (this.hasYielded = true)
     if (parts.jobs.isDraining?.(record.queue) !== true || keeps(this.world, 'saga-drain')) return false
     if (isCommit(record) || parts.awaited.has(path) || parts.isInMemory) return false
     return (this.hasYielded = true)

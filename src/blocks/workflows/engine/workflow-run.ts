@@ -114,8 +114,8 @@ export class WorkflowRun {
           'a workflow is parked: it has stopped until an operator intervenes',
           record.parked,
         )
-      const worker =
-        this.#onlyWaits && this.length >= stickyFrom ? journal.parts.jobs.sticky?.name() : undefined
+      const isSticky = this.#onlyWaits && this.length >= stickyFrom && execution.world.isServerless !== true
+      const worker = isSticky ? journal.parts.jobs.sticky?.name() : undefined
       const turn = restingTurn(record, this.definition.uncounted)
       await journal.rest(Math.min(this.#dueMs(), execution.deadlineMs), execution.handedTo, worker, turn)
     } finally {

@@ -54,6 +54,7 @@ type Notes =
   | 'trace'
 type Routing = 'queue' | 'job' | 'worker' | 'timer' | 'timerMs' | 'turn'
 type StepNotes =
+  | 'overruns'
   | 'error'
   | 'isOverdue'
   | 'failedAt'

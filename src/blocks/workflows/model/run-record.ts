@@ -70,6 +70,8 @@ export interface Attempts {
   draws?: DrawCounts
   /** The number of consecutive attempts that were interrupted. */
   unended?: number
+  /** How many whole calls of `work()` it has outlasted. */
+  overruns?: number | undefined
   error?: string
   stack?: string
   /** JSON text of the last heartbeat. */

@@ -24,6 +24,9 @@ export class KeyTurns {
   /** Runs that count for their key, but no longer towards this process's `concurrency`. */
   #waiting = 0
   #lent = 0
+  /** One for each handler that only waits for its run to change. It reads the run again. */
+  readonly #reads = new Set<() => Promise<void>>()
+  readonly #removeDuty: (() => void) | undefined
 
   constructor(parts: TurnParts, queues: QueueService, queue: string, limits: TurnLimits) {
     const { world } = parts
@@ -38,10 +41,15 @@ export class KeyTurns {
     this.#worker = queues
       .open<string>(turnQueueOf(queue), { ...turnQueue, perKey })
       .process(handler, { concurrency })
+    this.#worker.setWaiting(() => this.#reads.size)
+    // A shift must not end before the turn of a run that has just ended is passed on.
+    const look = () => Promise.all([...this.#reads].map((read) => read())).then(() => Infinity)
+    this.#removeDuty = world.shifts?.add({ look })
   }
 
   /** Its jobs may last for months, so they go to other workers at once. */
   close(): Promise<void> {
+    this.#removeDuty?.()
     return this.#worker[interrupt]()
   }
 
@@ -83,9 +91,17 @@ export class KeyTurns {
     const found = createDeferred<RunRecord | undefined>()
     const ownRun = (record: RunRecord | undefined): RunRecord | undefined =>
       record?.turn?.job === id ? record : undefined
+    let isOver = false
     const read = async (): Promise<void> => {
       const run = ownRun((await insist(world, signal, () => runs.open(data)))?.record)
-      if (run === undefined || isWanted(run)) found.resolve(run)
+      if (run === undefined || isWanted(run)) {
+        isOver = true
+        this.#reads.delete(read)
+        found.resolve(run)
+      } else if (world.shifts !== undefined && !isOver && !this.#reads.has(read)) {
+        this.#reads.add(read)
+        world.shifts.changed()
+      }
     }
     found.promise.catch(() => {})
     // A report may be late, and still concern an earlier run of this id. So only a read decides.
@@ -93,6 +109,11 @@ export class KeyTurns {
       const run = ownRun(record)
       if (run === undefined || isWanted(run)) read().catch(found.reject)
     })
-    return await untilAborted(found.promise, signal).finally(stop)
+    if (world.shifts !== undefined) read().catch(found.reject)
+    return await untilAborted(found.promise, signal).finally(() => {
+      isOver = true
+      this.#reads.delete(read)
+      stop()
+    })
   }
 }

@@ -264,7 +264,8 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
     if (this.#workers.has(queue)) return this.reserve(queue, reserved)
     this.#draining.delete(queue)
     const { world } = this.#options
-    if (!keeps(world, 'workflow-deploys')) this.#misfits.listen((each) => this.#workers.has(each))
+    if (!keeps(world, 'workflow-deploys') && world.isServerless !== true)
+      this.#misfits.listen((each) => this.#workers.has(each))
     const handler = (given: RunJob): Promise<void> => {
       const data = workIn(given.data as JobData)
       const { id } = given

@@ -20,6 +20,7 @@ import { type Handler, LeftToOthers, type OwnTasks, type RunJob, type Wake } fro
 import type { RunLevel } from './run-level.ts'
 import type { RunCommit } from '../../storage/run-store.ts'
 import { heldFence, type HeldJob, type RunTables } from '../../storage/run-tables.ts'
+import { upkeepDuty } from '../../../../core/serverless/upkeep-duty.ts'
 
 /** One queue's share of this process. Its jobs and its held tasks count towards one `concurrency`. */
 interface Worker {
@@ -79,7 +80,14 @@ export class HeldTasks implements OwnTasks {
     )
     if (this.#upkeep === undefined) {
       const { signal } = (this.#upkeep = new AbortController())
-      void detached(() => this.#keepUp(signal))
+      const { shifts } = this.#world
+      // A serverless client holds no run, but it may follow a resident worker that has died.
+      if (shifts === undefined) void detached(() => this.#keepUp(signal))
+      else
+        signal.addEventListener(
+          'abort',
+          shifts.add(upkeepDuty(this.#world, lookMs, (ended) => this.#recoverOnce(ended))),
+        )
     }
     return async (job) => {
       if (worker.held > 0 && worker.busy - worker.lent >= worker.concurrency) await this.#untilFree(worker)
@@ -252,6 +260,11 @@ export class HeldTasks implements OwnTasks {
         )
       }
     listeners?.delete(onDeath)
+  }
+
+  async #recoverOnce(signal: AbortSignal): Promise<void> {
+    const tables = await this.#level.look()
+    if (tables !== undefined) await this.#recover(tables, signal)
   }
 
   async #renew(signal: AbortSignal): Promise<void> {

@@ -1,0 +1,76 @@
+import type { Duration } from '../base/duration.ts'
+import { durationArgument } from '../contracts/duration-argument.ts'
+import { invalidArgument } from '../contracts/errors.ts'
+import { assertKnownOptions, warnOnce } from '../contracts/known-options.ts'
+import type { Clock } from '../contracts/world.ts'
+import type { WakeHook } from './work-calls.ts'
+
+/** The `serverless` option of `open`. */
+export interface ServerlessOptions {
+  /**
+   * Called after a commit has made work due, and when `work()` leaves some. Have the platform call `work()` at that
+   * time, such as with a delayed message to `workRoute`. The call that made the commit waits for it, for at most five
+   * seconds. An error is only logged. Default: none, so only your own calls of `work()` find the work.
+   */
+  readonly wake?: WakeHook | undefined
+}
+
+/** When `althing.work()` must have returned. Set one of the two, at least a second ahead. */
+export interface WorkOptions {
+  /** The time that the call may take. Leave some of the function's time limit for its start. */
+  readonly timeout?: Duration | undefined
+  /** A date, or Unix milliseconds. */
+  readonly deadline?: Date | number | undefined
+}
+
+const minLengthMs = 1_000
+const maxLengthMs = 86_400_000
+
+/** The variables that each host sets. Cloud Run's services freeze too, unless they are billed by instance. */
+const hosts = {
+  VERCEL: 'Vercel',
+  AWS_LAMBDA_FUNCTION_NAME: 'AWS Lambda',
+  K_SERVICE: 'Cloud Run',
+  FUNCTIONS_WORKER_RUNTIME: 'Azure Functions',
+}
+
+/** `undefined` for a resident process. Throws `invalid-argument`. */
+export function serverlessOf(given: boolean | ServerlessOptions | undefined): ServerlessOptions | undefined {
+  if (given === undefined || typeof given === 'boolean') return given === true ? {} : undefined
+  if (typeof given !== 'object' || given === null)
+    throw invalidArgument('serverless', given, 'true, false or { wake }')
+  assertKnownOptions(given, ['wake'])
+  if (given.wake !== undefined && typeof given.wake !== 'function')
+    throw invalidArgument('serverless.wake', given.wake, 'a function')
+  return given
+}
+
+/** For a client without the option. */
+export function warnOfServerlessHost(): void {
+  const [variable, host] = Object.entries(hosts).find(([name]) => process.env[name]) ?? []
+  if (host === undefined) return
+  const text =
+    `this process seems to run on ${host} (${variable} is set), which may freeze it after each response. Any jobs and ` +
+    'workflows that it has taken would then stall. Pass serverless: true to open(), and call althing.work(). If the ' +
+    'process is never frozen, pass serverless: false'
+  warnOnce('ALTHING_SERVERLESS', 'host', text)
+}
+
+/** The time that a call of `work()` has. Throws `invalid-argument`. */
+export function workLengthMs(clock: Clock, options: WorkOptions): number {
+  assertKnownOptions(options, ['timeout', 'deadline'])
+  const { timeout, deadline } = options ?? {}
+  if ((timeout === undefined) === (deadline === undefined))
+    throw invalidArgument('options', options, 'either { timeout } or { deadline }')
+  const atMs = deadline instanceof Date ? deadline.getTime() : deadline
+  const lengthMs =
+    timeout === undefined ? (atMs as number) - clock.wallMs() : durationArgument('timeout', timeout)
+  if (lengthMs >= minLengthMs && lengthMs <= maxLengthMs) return lengthMs
+  throw timeout === undefined
+    ? invalidArgument(
+        'deadline',
+        deadline,
+        'a Date or Unix milliseconds, between a second and a day from now',
+      )
+    : invalidArgument('timeout', timeout, "from '1s' to '1d'")
+}

@@ -1,0 +1,146 @@
+import { detached } from '../base/async-context.ts'
+import { sharedAbortController } from '../base/shared-abort.ts'
+import { reportFailure } from '../contracts/background-failure.ts'
+import { refusal } from '../contracts/errors.ts'
+import type { Duty } from '../contracts/shifts.ts'
+import { pause, settledWithin, untilAborted } from '../contracts/waiting.ts'
+import type { World } from '../contracts/world.ts'
+
+export type ShiftWorld = Pick<World, 'clock' | 'timers' | 'logger'>
+
+/** Work that is due this soon is awaited, since a new invocation would cost more. */
+const lingerMs = 500
+/** Nothing starts in this last part of a call. */
+const shortShare = 0.2
+const retryMs = 500
+/** While work is running, the duties that have no alarm of their own still get a look this often. */
+const busyLookMs = 5_000
+
+/** The last part of a call, in which running work is handed over. */
+export function reserveMs(lengthMs: number): number {
+  return Math.min(2_000, Math.max(200, lengthMs / 10))
+}
+
+/** One stretch of work. It ends when nothing is due, or at the latest deadline of the calls that share it. */
+export class Shift {
+  /** Resolves with the milliseconds until more work is due, or `Infinity`. */
+  readonly done: Promise<number>
+  /** On the monotonic clock. */
+  endMs: number
+  lengthMs: number
+  /** It can no longer be extended. */
+  isEnding = false
+  readonly #world: ShiftWorld
+  readonly #duties: ReadonlySet<Duty>
+  readonly #ended = sharedAbortController()
+  readonly #serving: Promise<void>[] = []
+  #changes = 0
+  #rest = new AbortController()
+
+  constructor(
+    world: ShiftWorld,
+    duties: ReadonlySet<Duty>,
+    beforeHandOver: ReadonlySet<() => Promise<unknown>>,
+    call: Pick<Shift, 'endMs' | 'lengthMs'>,
+  ) {
+    this.#world = world
+    this.#duties = duties
+    this.endMs = call.endMs
+    this.lengthMs = call.lengthMs
+    this.done = detached(async () => {
+      // The duties ask for the current shift, which the caller has yet to store.
+      await Promise.resolve()
+      for (const duty of duties) this.serve(duty)
+      try {
+        return await this.#work()
+      } finally {
+        await this.#end(beforeHandOver)
+      }
+    })
+  }
+
+  get leftMs(): number {
+    return this.endMs - this.#world.clock.monotonicMs()
+  }
+
+  get isShort(): boolean {
+    return this.isEnding || this.leftMs <= this.lengthMs * shortShare
+  }
+
+  readonly #served = new WeakSet<Duty>()
+
+  serve(duty: Duty): void {
+    if (this.isEnding || duty.serve === undefined || this.#served.has(duty)) return
+    this.#served.add(duty)
+    this.#serving.push(detached(() => duty.serve?.(this.#ended.signal) as Promise<void>))
+  }
+
+  extend({ endMs, lengthMs }: Pick<Shift, 'endMs' | 'lengthMs'>): void {
+    if (endMs > this.endMs) this.lengthMs = Math.max(this.lengthMs, lengthMs)
+    this.endMs = Math.max(this.endMs, endMs)
+    for (const duty of this.#duties) duty.wake?.()
+    this.#changes += 1
+    this.#rest.abort()
+  }
+
+  changed(): void {
+    this.#changes += 1
+    if (!this.#isBusy) this.#rest.abort()
+  }
+
+  get #isBusy(): boolean {
+    for (const duty of this.#duties) if (duty.isBusy?.() === true) return true
+    return false
+  }
+
+  get #workMs(): number {
+    return this.leftMs - reserveMs(this.lengthMs)
+  }
+
+  async #work(): Promise<number> {
+    while (this.#workMs > 0 && (this.#isBusy || !this.isShort)) {
+      const changes = this.#changes
+      const dueMs = this.isShort ? Infinity : await this.#look()
+      if (!this.#isBusy && changes !== this.#changes) continue
+      if (!this.#isBusy && dueMs > lingerMs) {
+        this.isEnding = true
+        return dueMs
+      }
+      this.#rest = new AbortController()
+      const restMs = Math.min(Math.max(dueMs, this.#isBusy ? retryMs : 1), busyLookMs, this.#workMs)
+      await pause(this.#world, Math.max(0, Math.ceil(restMs)), this.#rest.signal, true)
+    }
+    this.isEnding = true
+    return 0
+  }
+
+  /** A failure ends the shift only if no work is running. */
+  async #look(): Promise<number> {
+    const late = new AbortController()
+    const timer = this.#world.timers.after(Math.ceil(this.#workMs), () => late.abort(), true)
+    try {
+      const looks = [...this.#duties].map((duty) => duty.look(this.#ended.signal))
+      return Math.min(...(await untilAborted(Promise.all(looks), late.signal)))
+    } catch (error) {
+      if (late.signal.aborted) return 0
+      if (!this.#isBusy) throw error
+      reportFailure(this.#world, 'could not look for due work; retrying', error)
+      return retryMs
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  /** Where the store does not answer in time, the leases expire instead. */
+  async #end(beforeHandOver: ReadonlySet<() => Promise<unknown>>): Promise<void> {
+    this.isEnding = true
+    const within = (share: number, all: readonly Promise<unknown>[]): Promise<void> =>
+      settledWithin(this.#world, Promise.allSettled(all), Math.max(0, Math.floor(this.leftMs * share)))
+    const notes = [...beforeHandOver].map((note) => note())
+    if (notes.length > 0) await within(1 / 3, notes)
+    const handed = [...this.#duties].flatMap((duty) => duty.handOver?.() ?? [])
+    await within(1 / 2, handed)
+    this.#ended.abort(refusal('closed', 'the call of work() has ended'))
+    await within(1 / 2, this.#serving)
+  }
+}

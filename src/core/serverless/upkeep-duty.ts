@@ -1,0 +1,24 @@
+import { reportFailure } from '../contracts/background-failure.ts'
+import type { Duty } from '../contracts/shifts.ts'
+import type { World } from '../contracts/world.ts'
+
+/** Housekeeping that a shift does at most once in `everyMs`. It never makes work due, or a call fail. */
+export function upkeepDuty(
+  world: World,
+  everyMs: number,
+  work: (signal: AbortSignal) => Promise<unknown>,
+): Duty {
+  let dueMs = -Infinity
+  return {
+    async look(signal) {
+      const nowMs = world.clock.monotonicMs()
+      if (nowMs < dueMs) return Infinity
+      dueMs = nowMs + everyMs
+      await work(signal).catch((error: unknown) =>
+        reportFailure(world, 'background maintenance failed; a later call of work() repeats it', error),
+      )
+      world.shifts?.changed()
+      return Infinity
+    },
+  }
+}

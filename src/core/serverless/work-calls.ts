@@ -1,0 +1,142 @@
+import { logUserError } from '../contracts/log-user-error.ts'
+import type { Duty, Shifts } from '../contracts/shifts.ts'
+import { settledWithin } from '../contracts/waiting.ts'
+import type { Timer, World } from '../contracts/world.ts'
+import { reserveMs, Shift } from './shift.ts'
+
+/** Asks the platform to call `althing.work()` at this time, in Unix milliseconds. It may be the present. */
+export type WakeHook = (atMs: number) => unknown
+
+/** The result of `althing.work()`. */
+export interface WorkReport {
+  /** When more work is due, in Unix milliseconds. It is the present if time ran out, and absent if nothing waits. */
+  readonly nextDueMs: number | undefined
+}
+
+const hookMs = 5_000
+/** Later wakes are rounded up to this, so that those for one timer are equal. */
+const gridMs = 500
+const maxRemembered = 1_000
+const wakeGapMs = 1_000
+/** Work that has run for this share of a call's working time has had a whole call. */
+const wholeShare = 0.7
+
+/** One client's calls of `work()`, and its `wake` hook. */
+export class WorkCalls implements Shifts {
+  readonly beforeHandOver = new Set<() => Promise<unknown>>()
+  readonly #world: World
+  readonly #hook: WakeHook | undefined
+  readonly #duties = new Set<Duty>()
+  readonly #told = new Set<number>()
+  #shift: Shift | undefined
+  /** The earliest wall time that the hook has yet to hear of. */
+  #dueMs = Infinity
+  #toldAtMs = -Infinity
+  #telling: Promise<unknown> = Promise.resolve()
+  #soon: Timer | undefined
+
+  constructor(world: World, hook: WakeHook | undefined) {
+    this.#world = world
+    this.#hook = hook
+  }
+
+  get isShort(): boolean {
+    return this.#shift?.isShort !== false
+  }
+
+  get lengthMs(): number {
+    return this.#shift?.lengthMs ?? Infinity
+  }
+
+  add(duty: Duty): () => void {
+    this.#duties.add(duty)
+    this.#shift?.serve(duty)
+    this.changed()
+    return () => {
+      this.#duties.delete(duty)
+      this.changed()
+    }
+  }
+
+  changed(): void {
+    this.#shift?.changed()
+  }
+
+  hasHadWholeCall(sinceMs: number): boolean {
+    const { lengthMs } = this
+    return this.#world.clock.monotonicMs() - sinceMs >= wholeShare * (lengthMs - reserveMs(lengthMs))
+  }
+
+  due(delayMs: number, queue?: string): void {
+    const { clock, timers } = this.#world
+    if (this.#takesItself(delayMs, queue) || this.#hook === undefined || delayMs === Infinity) return
+    const atMs = clock.wallMs() + Math.max(0, delayMs)
+    this.#dueMs = Math.min(this.#dueMs, delayMs > 0 ? Math.ceil(atMs / gridMs) * gridMs : Math.floor(atMs))
+    // For a commit whose caller does not tell.
+    this.#soon ??= timers.after(0, () => void this.tell(), true)
+  }
+
+  async tell(): Promise<void> {
+    const [world, atMs] = [this.#world, this.#dueMs]
+    this.#dueMs = Infinity
+    this.#soon?.cancel()
+    this.#soon = undefined
+    if (atMs < Infinity && !this.#told.has(atMs)) {
+      if (this.#told.size >= maxRemembered) this.#told.clear()
+      if (atMs > world.clock.wallMs()) this.#told.add(atMs)
+      else this.#toldAtMs = world.clock.monotonicMs()
+      const told = settledWithin(world, this.#call(atMs), hookMs)
+      this.#telling = Promise.all([this.#telling, told]).then(() => {})
+    }
+    // During a shift the process stays awake, and a step must not wait for the hook.
+    if (this.#shift?.isEnding !== false) await this.#telling
+  }
+
+  /** Works for at most this long. */
+  async work(lengthMs: number): Promise<WorkReport> {
+    const world = this.#world
+    const call = { endMs: world.clock.monotonicMs() + lengthMs, lengthMs }
+    const leftMs = (): number => Math.max(0, call.endMs - world.clock.monotonicMs())
+    while (this.#shift?.isEnding === true) await this.#shift.done.catch(() => {})
+    this.#shift?.extend(call)
+    const shift = (this.#shift ??= this.#begin(call))
+    await settledWithin(world, shift.done, Math.max(0, leftMs() - reserveMs(lengthMs)))
+    // A call with a later deadline goes on with the work, and keeps the process awake.
+    if (this.#shift === shift && shift.endMs > call.endMs) return { nextDueMs: world.clock.wallMs() }
+    const delayMs = await shift.done
+    await settledWithin(world, this.tell(), leftMs() / 2)
+    return { nextDueMs: delayMs === Infinity ? undefined : Math.ceil(world.clock.wallMs() + delayMs) }
+  }
+
+  #begin(call: Pick<Shift, 'endMs' | 'lengthMs'>): Shift {
+    const shift = new Shift(this.#world, this.#duties, this.beforeHandOver, call)
+    const end = (delayMs: number): void => {
+      this.#shift = undefined
+      this.due(delayMs)
+    }
+    shift.done.then(end, () => end(Infinity))
+    return shift
+  }
+
+  /** Late in a shift, new work asks for a fresh call too, so that it does not start with little time. */
+  #takesItself(delayMs: number, queue: string | undefined): boolean {
+    const shift = this.#shift
+    if (shift === undefined || shift.isEnding) return false
+    const own = [...this.#duties].filter((duty) => queue !== undefined && duty.queue === queue)
+    if (own.length === 0) return false
+    for (const duty of own) duty.wake?.()
+    shift.changed()
+    const hasJustTold = this.#world.clock.monotonicMs() - this.#toldAtMs < wakeGapMs
+    return delayMs > 0 || shift.leftMs > shift.lengthMs / 2 || hasJustTold
+  }
+
+  async #call(atMs: number): Promise<void> {
+    try {
+      await this.#hook?.(atMs)
+    } catch (error) {
+      this.#told.delete(atMs)
+      const message = 'the wake hook threw; the work is stored, and waits for the next call of work()'
+      logUserError(this.#world, 'warn', message, error, { atMs })
+    }
+  }
+}
