@@ -35,6 +35,7 @@ import { currentTraceparent } from '../../core/messages/message.ts'
 import { encodeRecord, valueIn } from './job-record.ts'
 import { QueueKeys } from './queue-keys.ts'
 import type { QueueSettingsOptions } from './queue-settings.ts'
+import { upkeepDuty } from '../../core/serverless/upkeep-duty.ts'
 
 /** A workflow or queue. */
 interface WorkPlace extends Pick<Ending, 'kind' | 'name'> {
@@ -218,11 +219,17 @@ export class Endings implements WorkPort {
   async #sweep({ prefix, name }: QueueKeys, signal: AbortSignal): Promise<void> {
     const { store, world } = this.#source
     const range = { ...prefixRange(`${prefix}owned/`), limit: sweep.marks, skipCount: true }
-    for (let { key } = range; !signal.aborted; await pause(forUpkeep(world), sweep.everyMs, signal)) {
+    let { key } = range
+    const sweepPage = async (stopped: AbortSignal): Promise<void> => {
+      const { kvs, more } = await store.range({ ...range, key }, { signal: stopped })
+      key = more ? `${kvs.at(-1)?.key}\0` : range.key
+      await Promise.all(kvs.map((mark) => this.#settle(recordIn(mark), mark.modRevision)))
+    }
+    if (world.shifts !== undefined)
+      return signal.addEventListener('abort', world.shifts.add(upkeepDuty(world, sweep.everyMs, sweepPage)))
+    for (; !signal.aborted; await pause(forUpkeep(world), sweep.everyMs, signal)) {
       try {
-        const { kvs, more } = await store.range({ ...range, key }, { signal })
-        key = more ? `${kvs.at(-1)?.key}\0` : range.key
-        await Promise.all(kvs.map((mark) => this.#settle(recordIn(mark), mark.modRevision)))
+        await sweepPage(signal)
       } catch (error) {
         await loopFailed(world, signal, 'could not look for endings that were not reported', error, {
           queue: name,

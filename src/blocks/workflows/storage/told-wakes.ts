@@ -1,11 +1,15 @@
 import { decorated } from '../../../core/base/decorated.ts'
 import type { World } from '../../../core/contracts/world.ts'
-import type { RunCommit, RunStore } from './run-store.ts'
+import type { Wake } from './run-jobs.ts'
+import type { RunStore } from './run-store.ts'
 
 /** In a serverless client, a commit that adds a job tells the `wake` hook before it resolves. */
 export function tellingOfWakes({ shifts }: World, runs: RunStore): RunStore {
   if (shifts === undefined) return runs
-  const told = async <Outcome>({ wake }: RunCommit, writing: Promise<Outcome>): Promise<Outcome> => {
+  const told = async <Outcome>(
+    wake: Partial<Wake> | undefined,
+    writing: Promise<Outcome>,
+  ): Promise<Outcome> => {
     const outcome = await writing
     if (outcome !== true || wake === undefined) return outcome
     shifts.due(wake.delayMs ?? 0, wake.queue)
@@ -13,7 +17,11 @@ export function tellingOfWakes({ shifts }: World, runs: RunStore): RunStore {
     return outcome
   }
   return decorated(runs, {
-    commit: (commit, options) => told(commit, runs.commit(commit, options)),
-    advance: (job, commit) => told(commit, runs.advance(job, commit)),
+    commit: (commit, options) => {
+      // A run that is ended from outside may leave a turn to pass on, or an `onEnd` hook to call.
+      const isEnd = commit.changes?.some((change) => change.do === 'end') === true
+      return told(commit.wake ?? (isEnd ? {} : undefined), runs.commit(commit, options))
+    },
+    advance: (job, commit) => told(commit.wake, runs.advance(job, commit)),
   })
 }
