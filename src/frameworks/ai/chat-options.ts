@@ -42,7 +42,7 @@ export interface ChatEnding<Message extends UIMessage = UIMessage, Context = und
 
 /** Options for {@link openChat}. */
 export interface ChatOptions<Message extends UIMessage = UIMessage, Context = undefined>
-  extends Pick<DurableStreamOptions, 'onError'>,
+  extends Pick<DurableStreamOptions, 'budget' | 'onError'>,
     Pick<WorkflowOptions, 'perKey' | 'replace'> {
   /** Returns the stream for the page. It runs again after a crash or a failed model call, so put its writes in steps. */
   answer(this: void, turn: ChatTurn<Message, Context>): AnswerStream | PromiseLike<AnswerStream>

@@ -15,6 +15,7 @@ import { ChatEncoder, isTransient } from './chat-encoder.ts'
 import type { ChatOptions, ChatRequestOptions } from './chat-options.ts'
 import { answeredIn, bodyOf, checkedChatId, type Sent, sentIn } from './chat-request.ts'
 import { ChatTurns } from './chat-turns.ts'
+import { checkBudget } from './durable-options.ts'
 import { messageIdOf } from './durable-stream.ts'
 import { continuedBy } from './ui-message.ts'
 
@@ -27,7 +28,17 @@ interface Latest {
 
 /** A page that lost its connection gets the rest of an answer that ended this recently. */
 const resumeAfterEndMs = 60_000
-const optionNames = ['answer', 'onEnd', 'onError', 'keepFor', 'concurrency', 'perKey', 'replace', 'worker']
+const optionNames = [
+  'answer',
+  'onEnd',
+  'onError',
+  'budget',
+  'keepFor',
+  'concurrency',
+  'perKey',
+  'replace',
+  'worker',
+]
 
 const shortDigest = (value: unknown): string => digestOf(value).slice(0, 32)
 const refused = (status: number, text: string, headers = {}): Response =>
@@ -64,7 +75,7 @@ export function openChat<Message extends UIMessage = UIMessage, Context = undefi
   if (typeof worker !== 'boolean') throw invalidArgument('worker', worker, 'true or false')
   return new Chat(
     althing,
-    new ChatTurns(althing, checkedName('name', name), options as ChatOptions<UIMessage, unknown>),
+    new ChatTurns(althing, checkedName('name', name), withBudget(options as ChatOptions<UIMessage, unknown>)),
   )
 }
 
@@ -189,5 +200,21 @@ function chatIdIn({ url }: Request): string {
     return checkedChatId(decodeURIComponent(segment ?? ''))
   } catch {
     throw invalidArgument('path', new URL(url).pathname, "one that ends with the chat's id and /stream")
+  }
+}
+
+/** Makes the chat's budget the default of each call. */
+function withBudget(options: ChatOptions<UIMessage, unknown>): typeof options {
+  const { answer, budget } = options
+  checkBudget(budget)
+  if (budget === undefined) return options
+  return {
+    ...options,
+    answer: (turn) =>
+      answer({
+        ...turn,
+        durable: (settings, limits) =>
+          turn.durable(settings, { ...limits, budget: limits?.budget ?? budget }),
+      }),
   }
 }

@@ -1,0 +1,59 @@
+import { convertToModelMessages, generateText, isStepCount, jsonSchema, streamText, tool } from 'ai'
+import { expect, onTestFinished, test } from 'vitest'
+import { open } from '../../blocks/althing.ts'
+import { ChatPage } from './chat-page.test-support.ts'
+import { durable, openChat } from './index.ts'
+import { call, callingModel, finish, modelOf, scene, text } from './turn-scene.test-support.ts'
+
+/** The test model reports this many for each call. */
+const tokens = 17
+
+test("a turn's calls are charged to its key once, however often it is replayed", () =>
+  scene(async ({ althing }) => {
+    const budget = althing.resilience.budget('model', { tokens: 1e6, every: '1d' })
+    const model = callingModel(call('c1', 'look'))
+    const tools = { look: tool({ inputSchema: jsonSchema({ type: 'object' }), execute: async () => 'seen' }) }
+    const turns = althing.workflows.open('turn', async (workflow) => {
+      const settings = durable(workflow, { model, tools }, { budget })
+      const { text } = await generateText({ ...settings, prompt: 'hi', stopWhen: isStepCount(3) })
+      await workflow.sleep('rest', '1s')
+      return text
+    })
+    expect(await turns.run(null, { key: 'ada' })).toBe('["seen"]')
+    const calls = model.doGenerateCalls.length
+    const { requests, keys } = await budget.usage()
+    expect({ requests, keys }).toEqual({
+      requests: calls,
+      keys: [{ key: 'ada', tokens: calls * tokens, waiting: 0 }],
+    })
+  }, true))
+
+test("a chat's page learns that its user has used the quota, and another user goes on", async () => {
+  const althing = await open('memory:', { compatibility: '0.7', logger: { log() {} } })
+  onTestFinished(() => althing.close())
+  const model = modelOf(() => [...text('Hello'), finish()])
+  const perKey = { tokens: tokens + 1, every: '1d', exceeded: 'fail' } as const
+  const chat = openChat(althing, 'chat', {
+    budget: althing.resilience.budget('model', { tokens: 1e6, perKey }),
+    onError: (_, { kind }) => kind,
+    answer: async ({ messages, durable }) =>
+      streamText({
+        ...durable({ model, onError() {} }),
+        messages: await convertToModelMessages(messages),
+      }).toUIMessageStream({ onError: (error) => (error as Error).message }),
+  })
+  const ask = async (user: string) => {
+    const page = new ChatPage((request) => chat.handle(request, { user }))
+    await page.sendMessage({ text: 'hi' })
+    return page.error?.message
+  }
+  expect([await ask('ada'), await ask('ada'), await ask('bob')]).toEqual([
+    undefined,
+    expect.stringContaining('quota'),
+    undefined,
+  ])
+  expect(model.doStreamCalls).toHaveLength(2)
+  expect(() =>
+    openChat(althing, 'other', { answer: () => new ReadableStream(), budget: {} as never }),
+  ).toThrow(/budget/)
+})
