@@ -29,6 +29,8 @@ const ignored = [
   '**/*-faults.test.ts',
   '**/sim/**',
   'src/cli/program.test.ts',
+  // Its subject is the release's own source, which reaches a service by a symbol that no build shares.
+  '**/definitions-operation.test.ts',
   'src/testing/{conformance,consensus,lab}/**',
   'src/{models,core/model,replication}/**',
   'src/protocols/{chain,in-sync,primary-backup}/**',
