@@ -27,6 +27,7 @@ export const resilience = {
   workloads: { resilience: () => import('./sim/resilience.ts'), budgets: () => import('./sim/budgets.ts') },
   metrics: {
     resilience: (): ServerModule => import('./server/policy-metrics.ts'),
+    budgets: (): ServerModule => import('./server/budget-metrics.ts'),
     admission: (): ServerModule => import('./server/admission-metrics.ts'),
   },
 } satisfies Block

@@ -146,6 +146,15 @@ describe('the metrics of a node', () => {
     }
     const { text } = await metrics.text(
       gaugesOf({
+        budget: [
+          {
+            name: 'model',
+            limit: { tokens: 90 },
+            tokens: 70,
+            waiting: 3,
+            keys: [{ key: 'ada', tokens: 50 }],
+          },
+        ],
         compute: {
           tenants: [{ name: 'a', running: 1, waiting: 4 }],
           workers: [{ id: 'w', alarms: ['disk'] }],
@@ -165,6 +174,9 @@ describe('the metrics of a node', () => {
       'althing_cache_staleness_seconds_max{cache="users"} 1.5',
       'althing_queue_workers{queue="mails"} 3',
       'althing_policy_events{policy="orders",event="refused"} 5',
+      'althing_budget_tokens{budget="model",kind="used"} 70',
+      'althing_budget_waiting{budget="model"} 3',
+      'althing_budget_key_tokens{budget="model",key="ada"} 50',
       'althing_compute_tasks{tenant="a",state="waiting"} 4',
       'althing_compute_worker_alarm{worker="w",resource="disk"} 1',
       'althing_compute_instances_missing{service="web"} 2',

@@ -3,56 +3,21 @@ import { blockMetrics } from '../../../server/metrics/block-metrics.ts'
 import { PolicyOverview } from '../cluster/policy-overview.ts'
 
 export const plugin = blockMetrics({
-  read: async ({ store, world, timeoutMs }) => {
-    const overview = new PolicyOverview(store, world)
-    const [{ policies }, budgets] = await Promise.all([
-      overview.read({ timeoutMs }),
-      overview.budgets({ timeoutMs }),
-    ])
-    return { policies, budgets }
-  },
+  read: async ({ store, world, timeoutMs }) =>
+    (await new PolicyOverview(store, world).read({ timeoutMs })).policies,
   table: {
     'policy_events{policy,event}': [
       'Call outcomes by resilience policy, summed over the running instances',
-      ({ policies }) =>
-        byField(policies, ['calls', 'failures', 'timeouts', 'retries', 'fallbacks', 'refused']),
+      (policies) => byField(policies, ['calls', 'failures', 'timeouts', 'retries', 'fallbacks', 'refused']),
     ],
     'policy_instances{policy,state}': [
       'Instances that use a resilience policy: all of them, those whose circuit breaker is not closed, and those that cannot reach a dependency that others can',
-      ({ policies }) =>
+      (policies) =>
         policies.flatMap(({ name, instances, open, alone }): Series[] => [
           [name, 'all', instances],
           [name, 'open', open],
           [name, 'alone', alone.length],
         ]),
-    ],
-    'budget_tokens{budget,kind}': [
-      'The tokens that a budget allows in each period, and those used in the last period',
-      ({ budgets }) =>
-        budgets.flatMap(({ name, limit, tokens }): Series[] => [
-          [name, 'limit', limit.tokens],
-          [name, 'used', tokens],
-        ]),
-    ],
-    'budget_requests{budget,kind}': [
-      'The calls that a budget allows in each period, those begun in the last period, and those that the provider throttled',
-      ({ budgets }) =>
-        budgets.flatMap(({ name, limit, requests, throttled }): Series[] => [
-          [name, 'limit', limit.requests],
-          [name, 'used', requests],
-          [name, 'throttled', throttled],
-        ]),
-    ],
-    'budget_waiting{budget}': [
-      'Calls that wait for a budget',
-      ({ budgets }) => budgets.map(({ name, waiting }): Series => [name, waiting]),
-    ],
-    'budget_key_tokens{budget,key}': [
-      'Tokens used in the last period by the five largest keys of a budget',
-      ({ budgets }) =>
-        budgets.flatMap(({ name, keys }) =>
-          keys.slice(0, 5).map(({ key, tokens }): Series => [name, key, tokens]),
-        ),
     ],
   },
 })
