@@ -24,6 +24,7 @@ import { benchRing } from './areas/ring.ts'
 import { benchIdleGroups } from './areas/idle-groups.ts'
 import { benchIdleNodes } from './areas/idle-nodes.ts'
 import { benchRestart } from './areas/restart.ts'
+import { benchLangGraph } from './areas/langgraph.ts'
 import { benchLock } from './areas/lock.ts'
 import { benchLeases } from './areas/leases.ts'
 import { benchMapReduce } from './areas/map-reduce.ts'
@@ -128,6 +129,7 @@ function run(options: BenchOptions, print: (text: string) => void): Promise<Area
   if (area === 'membership') return Promise.resolve(benchMembership(print))
   if (area === 'elections') return benchElections(print)
   if (area === 'ids') return benchIds(options, print)
+  if (area === 'langgraph') return benchLangGraph(options, print)
   if (area === 'resilience') return benchResilience(options, print)
   if (area === 'retry-storm') return benchRetryStorm(print)
   if (area === 'overload') return benchOverload(options, print)

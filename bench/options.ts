@@ -37,6 +37,7 @@ export const areas = [
   'overload',
   'elections',
   'ids',
+  'langgraph',
   'ring',
   'chord',
   'discovery',
@@ -235,6 +236,7 @@ Areas
   topic-size          10 million messages (10 GiB) on one node: memory, restart, and what a reader from the start costs the others
   kafka               the load of topic on a Kafka broker, beside the bare client
   postgres-log        topics on PostgreSQL beside hand-written SQL, and event appends beside Emmett
+  langgraph           conversations of 50 turns on PostgreSQL, beside LangGraph's own checkpointer
   postgres-retention  the size of PostgreSQL's tables under a steady load with retention, for --minutes
   streams             a windowed count and a join, rate and delay, beside the same written by hand over Redis Streams
   stream-size         the cost of an event with 10,000, 1,000,000 and 10,000,000 keys of state

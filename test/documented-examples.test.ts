@@ -1,10 +1,14 @@
 import { expect, test, vi } from 'vitest'
+import { turnOffLangSmith } from '../src/frameworks/langgraph/graph-scene.test-support.ts'
 import { covering } from './levels/level.ts'
 import { filesBelow, readText } from './architecture/source-tree.ts'
 import { data } from './documented-examples/data.ts'
 import { operations } from './documented-examples/operations.ts'
 import { start } from './documented-examples/start.ts'
 import { work } from './documented-examples/work.ts'
+
+// Examples must reach no hosted tracing, whatever the machine's environment says.
+turnOffLangSmith()
 
 const printed: Readonly<Record<string, readonly unknown[][]>> = { ...start, ...data, ...work, ...operations }
 
@@ -60,6 +64,21 @@ test.each(covering(Object.entries(printed), ([page]) => page !== slow))(
 
 test("the assertions of the tokens' example hold", async () => {
   await expect(import('../docs/examples/workflows/token.ts')).resolves.toBeDefined()
+})
+
+test.each([
+  ['langgraph', '// Streaming and erasure are new.'],
+  ['openai-agents', '// Streaming is new.'],
+])('at most ten lines of the %s example change, and it prints the same', async (name, rest) => {
+  const linesOf = (text = '') => text.replaceAll(`./${name}/`, './').split('\n')
+  const before = linesOf(readText(`docs/examples/${name}/before.ts`))
+  const after = linesOf(readText(`docs/examples/${name}.ts`).split(rest)[0])
+  expect(after.filter((line) => !before.includes(line)).length).toBeLessThanOrEqual(10)
+  expect(before.filter((line) => !after.includes(line)).length).toBeLessThanOrEqual(10)
+  const log = vi.spyOn(console, 'log').mockImplementation(() => {})
+  await import(`../docs/examples/${name}/before.ts`)
+  expect(log.mock.calls).toEqual(printed[name]?.slice(0, 1))
+  log.mockRestore()
 })
 
 test('the index names every page', () => {

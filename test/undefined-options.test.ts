@@ -11,7 +11,11 @@ import { entryPoints } from '../scripts/entry-points.mjs'
 import { SessionSocket } from '../src/blocks/sessions/client/session-socket.ts'
 import { SessionService } from '../src/blocks/sessions/session-service.ts'
 import { finish, modelOf, text } from '../src/frameworks/ai/turn-scene.test-support.ts'
+import { on, turnOffLangSmith } from '../src/frameworks/langgraph/graph-scene.test-support.ts'
+import { entrypoint } from '@langchain/langgraph'
 import { streamText } from 'ai'
+import { AlthingSaver, durableGraph } from 'althing/langgraph'
+import { durable as durableRunner } from 'althing/openai-agents'
 import { AlthingError, open, openBlobs, shutdown, type WorkflowContext } from 'althing'
 import { durable } from 'althing/ai'
 import { BloomFilter, CacheService, createHttpCache, createMemoryCache, ReplicatedCache } from 'althing/cache'
@@ -695,6 +699,19 @@ test('the AI SDK', async () => {
         .run(null),
     ).toBe('hi')
   }
+})
+
+test('LangGraph and the OpenAI Agents SDK', async () => {
+  await using althing = await open('memory:')
+  turnOffLangSmith()
+  const checkpointer = new AlthingSaver(althing, none('AlthingSaverOptions'))
+  const graph = entrypoint({ name: 'echo', checkpointer }, (said: string) => said)
+  expect(await durableGraph(althing, 'echo', graph, none('DurableGraphOptions')).invoke('hi', on('1'))).toBe(
+    'hi',
+  )
+  const turn = async (workflow: WorkflowContext) =>
+    typeof durableRunner(workflow, none('DurableRunnerOptions')).run
+  expect(await althing.workflows.open('turn', turn).run(null)).toBe('function')
 })
 
 test('simulate', async () => {

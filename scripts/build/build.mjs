@@ -45,6 +45,7 @@ async function buildModules() {
   prune()
   copyAssets()
   await run('Bundling', 'scripts/build/bundle.mjs')
+  await run('Adding ES modules', 'scripts/build/module-twins.mjs')
 }
 
 async function buildPage(folder) {

@@ -23,7 +23,7 @@ const started =
 
 /** Packages that are optional, and those that come without their licence. */
 const staysOutside =
-  /^(node:|@ai-sdk\/|@aws-sdk\/|@grpc\/|@nats-io\/|@nestjs\/|ai$|amqplib$|ioredis$|pg$|@bufbuild\/|@cfworker\/|msgpackr-extract$|bufferutil$|utf-8-validate$|althing\/package)/
+  /^(node:|@ai-sdk\/|@aws-sdk\/|@grpc\/|@langchain\/|@nats-io\/|@nestjs\/|@openai\/|ai$|amqplib$|ioredis$|pg$|@bufbuild\/|@cfworker\/|msgpackr-extract$|bufferutil$|utf-8-validate$|althing\/package)/
 
 const local = 'src/engines/local/local-store.ts'
 const get = 'src/cli/store/get-command.ts'

@@ -36,6 +36,8 @@ export async function loadRelease(checkout: string) {
     main: await load<typeof import('althing')>('.'),
     /** Releases before 0.6 lack it. */
     loadAi: () => load<typeof import('althing/ai')>('./ai'),
+    /** Releases before 0.7 lack it. */
+    loadLangGraph: () => load<typeof import('althing/langgraph')>('./langgraph'),
     bullmq: await load<typeof import('althing/bullmq')>('./bullmq'),
     coordination: await load<typeof import('althing/coordination')>('./coordination'),
     engines: await load<typeof import('althing/engines')>('./engines'),

@@ -9,6 +9,8 @@ const using = (blocks: string, ...prefixes: string[]): Permissions => ({
 export const permissions: Readonly<Record<string, Permissions>> = {
   actors: using('actors'),
   'ai-sdk': using('actors,bus,workflows'),
+  langgraph: using('bus,workflows', '/althing/langgraph/'),
+  'openai-agents': using('bus,workflows'),
   'actor-agents': using('actors,queues'),
   'actor-versions': using('actors'),
   endings: using('actors,queues,workflows'),

@@ -9,9 +9,9 @@ export const manifest = JSON.parse(readFileSync(join(packageFolder, 'package.jso
   readonly peerDependencies: Readonly<Record<string, string>>
 }
 
-/** By the names that programs import. `althing/ai` needs an ES module and its types, so the agents template tests it. */
+/** By the names that programs import. `althing/ai` needs an ES module and its types, so the agents template tests it. The other bindings have `bindings.test.ts`. */
 export const entryPoints = Object.keys(manifest.exports)
-  .filter((each) => each !== './package.json' && each !== './ai')
+  .filter((each) => !['./package.json', './ai', './langgraph', './openai-agents'].includes(each))
   .map((each) => `althing${each.slice(1)}`)
 
 /** The path of a tool of this repository. */

@@ -7,6 +7,7 @@ export const longFiles: readonly string[] = [
   'test/conformance/{etcd-proxy,etcd-weaknesses,nats-three-servers,redis-topologies,redis-weaknesses,shards,through-owner}.test.ts',
   'test/conformance/kafka-{cluster,security}.test.ts',
   'test/conformance/restore-matrix.test.ts',
+  'test/processes/langgraph-kills.test.ts',
   'test/processes/runbook.test.ts',
   'test/processes/streams-kafka.test.ts',
   'test/processes/postgres-{examples,kills,outgrown}.test.ts',

@@ -18,9 +18,9 @@ const advice = {
   io: 'move it into workflow.step()',
 }
 
-/** The AI SDK's loop runs between its steps. Loggers, tracers and loaders do not steer a workflow. */
+/** The loop of an agent SDK runs between its steps. Loggers, tracers and loaders do not steer a workflow. */
 const harmless =
-  /^node:internal\/(modules|console)|\/node_modules\/(ai|@ai-sdk|@opentelemetry|@sentry|pino|sonic-boom|winston|logform|bunyan|consola|debug|@nestjs\/common|vitest|@jest|source-map-support)\//
+  /^node:internal\/(modules|console)|\/node_modules\/(ai|@ai-sdk|@openai\/agents-core|@opentelemetry|@sentry|pino|sonic-boom|winston|logform|bunyan|consola|debug|@nestjs\/common|vitest|@jest|source-map-support)\//
 
 /** Set in the tasks of a test's workers. Its value collects the mistakes of that test. */
 export const mistakesOfTest = new AsyncLocalStorage<Set<string>>()

@@ -3,6 +3,7 @@ import { openTurn } from './agent-turns.ts'
 import { keptDates } from './dates.ts'
 import { deployedGuard } from './deploys.ts'
 import { erasure } from './erasure.ts'
+import { openGraph } from './graph-threads.ts'
 import { keptTypes } from './kept-types.ts'
 import { liveDeltas, liveOutput, liveParts } from './live-output.ts'
 import { largeItemsAndTellKeys } from './large-items.ts'
@@ -46,6 +47,7 @@ export const scenarios: Scenarios = {
   liveOutput,
   liveParts,
   longRuns,
+  openGraph,
   openTurn,
   ownedWork,
   scheduledStarts,

@@ -1,0 +1,111 @@
+import type { RunnableConfig } from '@langchain/core/runnables'
+import { AsyncLocalStorageProviderSingleton as configs } from '@langchain/core/singletons'
+import { Command, getConfig, isCommand } from '@langchain/langgraph'
+import { digestOf } from '../../core/block/digest.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { attemptIn } from './graph-attempt.ts'
+
+/** A tool of LangChain, or any runnable with a name. */
+export interface InvokableTool {
+  /** The name by which the model calls it. */
+  readonly name?: string | undefined
+  /** Runs it. */
+  invoke(input: never, config?: never): Promise<unknown>
+}
+
+const keyName = '__althing_key'
+const scratchpad = '__pregel_scratchpad'
+const durables = new WeakSet<object>()
+/** For each running task: its calls so far, and the turn of its next tool. */
+const tasks = new WeakMap<object, { readonly counts: Map<string, number>; turn: Promise<unknown> }>()
+
+/**
+ * Returns an idempotency key for the running tool call or node. It is the same after a crash, a retry or an interrupt.
+ * Pass the second argument of your function.
+ * @throws `invalid-argument` outside a graph that has a thread.
+ */
+export function idempotencyKey(config: Pick<RunnableConfig, 'configurable'>): string {
+  const { [keyName]: call, thread_id, checkpoint_ns } = config?.configurable ?? {}
+  if (thread_id === undefined || !checkpoint_ns)
+    throw invalidArgument(
+      'config',
+      typeof config,
+      'the config of a tool or node, in a graph with a thread_id',
+    )
+  const callId = (config as { toolCall?: { id?: string } }).toolCall?.id
+  return digestOf([thread_id, checkpoint_ns, call ?? callId]).slice(0, 32)
+}
+
+/**
+ * Returns a tool whose result is stored as soon as it returns. `durableGraph` does this for each `ToolNode`, so use it
+ * for tools that your own nodes call. Outside a durable run, the tool is unchanged.
+ */
+export function durableTool<Tool extends InvokableTool>(tool: Tool): Tool {
+  if (typeof tool?.invoke !== 'function') throw invalidArgument('tool', typeof tool, 'a tool of LangChain')
+  if (durables.has(tool)) return tool
+  const invoke = (input: unknown, config?: RunnableConfig) => call(tool, input, config)
+  const durable = Object.create(tool, { invoke: { value: invoke } }) as Tool
+  durables.add(durable)
+  return durable
+}
+
+/** Replaces the `tools` of every tool node, in subgraphs too. */
+export function wrapToolNodes(graph: {
+  nodes?: Record<string, { bound?: object; subgraphs?: object[] }>
+}): void {
+  for (const { bound = {}, subgraphs = [] } of Object.values(graph.nodes ?? {})) {
+    if ('runTool' in bound && 'tools' in bound && Array.isArray(bound.tools))
+      bound.tools = bound.tools.map((tool: InvokableTool) =>
+        typeof tool?.invoke === 'function' ? durableTool(tool) : tool,
+      )
+    for (const subgraph of new Set([bound, ...subgraphs])) wrapToolNodes(subgraph)
+  }
+}
+
+async function call(
+  tool: InvokableTool,
+  input: unknown,
+  given: RunnableConfig | undefined,
+): Promise<unknown> {
+  const ambient = getConfig() as RunnableConfig | undefined
+  const configurable = { ...ambient?.configurable, ...given?.configurable }
+  const attempt = attemptIn({ configurable })
+  if (attempt === undefined) return await tool.invoke(input as never, given as never)
+  const task = tasks.get(configurable[scratchpad]) ?? { counts: new Map(), turn: Promise.resolve() }
+  tasks.set(configurable[scratchpad], task)
+  // Some models reuse a call's id. A node's retry counts from the start again.
+  const name = digestOf([
+    configurable['checkpoint_ns'],
+    configurable[keyName],
+    tool.name,
+    JSON.stringify(input),
+  ])
+  const counted = `${name} ${getConfig()?.executionInfo?.nodeAttempt}`
+  task.counts.set(counted, (task.counts.get(counted) ?? 0) + 1)
+  const key = `t/${name.slice(0, 32)}.${task.counts.get(counted)}`
+  // LangGraph matches interrupts, tasks and subgraphs by their order, so tools must start in theirs.
+  const turn = Promise.all([attempt.recall(key), task.turn])
+  task.turn = turn.catch(() => {})
+  const [stored] = await turn
+  if (stored !== undefined) return revived(stored)
+  // For the same reason, a tool that uses one of them cannot be skipped.
+  let isOrdered = false
+  const set = (target: object, field: PropertyKey, value: unknown) =>
+    (isOrdered = Reflect.set(target, field, value))
+  const own = { ...configurable, [keyName]: key, [scratchpad]: new Proxy(configurable[scratchpad], { set }) }
+  const invoke = () => tool.invoke(input as never, { ...given, configurable: own } as never)
+  const output = await configs.runWithConfig({ ...ambient, configurable: own }, invoke)
+  if (!isOrdered) await attempt.remember(key, storable(output))
+  return output
+}
+
+/** LangGraph's serializer gives a `Command` back as plain data, and without its `graph`. */
+export function storable(value: unknown): unknown[] {
+  if (!isCommand(value)) return [value]
+  const { graph, update, resume, goto } = value
+  return [{ graph, update, resume, goto }, 'command']
+}
+
+export function revived([value, kind]: readonly unknown[]): unknown {
+  return kind === 'command' ? new Command(value as object) : value
+}

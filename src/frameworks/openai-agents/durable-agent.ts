@@ -1,0 +1,173 @@
+import { isDeepStrictEqual } from 'node:util'
+import {
+  type Agent,
+  type AgentInputItem,
+  type Handoff,
+  type MCPServer,
+  type Session,
+  type Tool,
+  tool,
+} from '@openai/agents'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { nameOf } from '../agents/tool-step.ts'
+import { durableModel } from './durable-model.ts'
+import { current, isNew, stepped } from './turn.ts'
+
+// oxlint-disable-next-line no-explicit-any -- As in the SDK's own `run`.
+export type AnyAgent = Agent<any, any>
+type Guardrail = { readonly name: string } & Partial<Record<'execute' | 'run', (given: never) => unknown>>
+
+/** The SDK knows agents and tools by their identity, so each has one durable form. */
+const forms = new WeakMap<object, object>()
+/** The SDK gives every tool whose `needsApproval` is no function this same one. */
+const fixedPolicy = String(
+  tool({
+    name: 'any',
+    description: '',
+    parameters: { type: 'object', properties: {}, required: [], additionalProperties: false },
+    execute() {},
+  }).needsApproval,
+)
+
+function formOf<Given extends object>(given: Given, make: (given: Given) => object): Given {
+  const form = forms.get(given) ?? make(given)
+  forms.set(given, form).set(form, form)
+  return form as Given
+}
+
+/**
+ * Returns the agent with its calls as steps. `run` does this for an agent and its handoffs. Use it for an agent that
+ * serves as a tool: `durableAgent(researcher).asTool(…)`. Outside a durable run, it behaves like the agent itself.
+ */
+export function durableAgent<Given extends AnyAgent>(agent: Given): Given {
+  if (typeof agent?.getAllTools !== 'function') throw invalidArgument('agent', typeof agent, 'an Agent')
+  const parts: Record<PropertyKey, (view: AnyAgent) => unknown> = {
+    __proto__: null as never,
+    model: () => (typeof agent.model === 'object' ? formOf(agent.model, durableModel) : agent.model),
+    instructions: () => computed('instructions', agent.instructions),
+    prompt: () => computed('prompt', agent.prompt),
+    tools: () => agent.tools.map((each) => formOf(each, durableTool)),
+    mcpServers: () => agent.mcpServers.map((each) => formOf(each, durableServer)),
+    handoffs: () =>
+      agent.handoffs.map((each) =>
+        'onInvokeHandoff' in each ? formOf(each, durableHandoff) : durableAgent(each),
+      ),
+    inputGuardrails: () => durableGuardrails(agent.inputGuardrails),
+    outputGuardrails: () => durableGuardrails(agent.outputGuardrails),
+    emit: () => emitOnce(agent, `agent ${agent.name}`),
+    asTool: (view) => (options: never) => formOf(agent.asTool.call(view, options) as object, (own) => own),
+    getMcpTools:
+      (view) =>
+      async (...given: Parameters<AnyAgent['getMcpTools']>) =>
+        (await agent.getMcpTools.apply(view, given)).map((each) => formOf(each, durableTool)),
+  }
+  const get = (_: Given, name: PropertyKey, view: AnyAgent) =>
+    parts[name] ? parts[name](view) : Reflect.get(agent, name, view)
+  return formOf(agent, () => new Proxy(agent, { get }))
+}
+
+export function emitOnce(hooks: { emit(...given: never): boolean }, owner: string) {
+  const listeners = Reflect.get(hooks, 'eventEmitter') as { listenerCount(type: string): number }
+  return (type: string, ...given: unknown[]): boolean =>
+    listeners.listenerCount(type) > 0 &&
+    isNew(`${owner} ${type}`) &&
+    Reflect.apply(hooks.emit, hooks, [type, ...given])
+}
+
+export function durableGuardrails<Each extends Guardrail>(guardrails: readonly Each[] = []): Each[] {
+  return guardrails.map((each) => {
+    const method = each.execute === undefined ? 'run' : 'execute'
+    return { ...each, [method]: stepped(`guardrail ${each.name}`, (given: never) => each[method]?.(given)) }
+  })
+}
+
+function computed(name: string, value: unknown): unknown {
+  return typeof value === 'function' ? stepped(name, value as () => unknown) : value
+}
+
+function durableTool(given: Tool): Tool {
+  if (given.type === 'hosted_tool') return given
+  if (given.type !== 'function')
+    throw invalidArgument(`tool ${given.name}`, given.type, 'a function tool or a hosted tool')
+  if ('on' in given)
+    throw invalidArgument(
+      `tool ${given.name}`,
+      'agent.asTool()',
+      'durableAgent(agent).asTool(), so that its calls are steps',
+    )
+  const named = (toolCallId = ''): string => nameOf({ toolName: given.name, toolCallId })
+  const { needsApproval, invoke } = given
+  // A copy would lose the SDK's hidden fields, such as a namespace.
+  return Object.assign(Object.create(null, Object.getOwnPropertyDescriptors(given)) as typeof given, {
+    invoke: stepped(
+      (...[, , details]: Parameters<typeof invoke>) => named(details?.toolCall?.callId),
+      invoke,
+      'external',
+    ),
+    needsApproval:
+      String(needsApproval) === fixedPolicy
+        ? needsApproval
+        : stepped((...[, , id]: Parameters<typeof needsApproval>) => `check ${named(id)}`, needsApproval),
+    inputGuardrails: durableGuardrails(given.inputGuardrails),
+    outputGuardrails: durableGuardrails(given.outputGuardrails),
+  })
+}
+
+function durableHandoff(given: Handoff): Handoff {
+  const hand = async (...call: Parameters<Handoff['onInvokeHandoff']>) =>
+    void (await given.onInvokeHandoff(...call))
+  return given
+    .clone({ onInvokeHandoff: stepped(given.toolName, hand, 'external') as never })
+    .clone({ agent: durableAgent(given.agent) })
+}
+
+/** Whether the SDK's cache has the list differs between processes, so the step must not depend on it. */
+function durableServer(server: MCPServer): MCPServer {
+  return withParts(server, {
+    cacheToolsList: false,
+    listTools: stepped(`tools of ${server.name}`, () => server.listTools()),
+  })
+}
+
+export function durableSession(session: Session): Session {
+  const add = async (items: AgentInputItem[], ...more: []): Promise<void> => {
+    // An earlier attempt may have added them just before its crash.
+    const isRetry = (current.getStore()?.step?.attempt ?? 1) > 1
+    const last = isRetry ? await session.getItems(items.length, ...more) : []
+    if (
+      !isDeepStrictEqual(
+        ...([last, items].map((each) => JSON.parse(JSON.stringify(each))) as [unknown, unknown]),
+      )
+    )
+      await session.addItems(items, ...more)
+  }
+  const methods = [
+    'getSessionId',
+    'getItems',
+    'popItem',
+    'clearSession',
+    'runCompaction',
+    'replaceHistoryWithCompaction',
+    'applyHistoryMutations',
+    'applyHistoryTransaction',
+  ]
+  const steps = methods
+    .filter((name) => name in session)
+    .map((name) => [name, stepped(`session ${name}`, Reflect.get(session, name).bind(session))])
+  // Ownership tokens are objects of one process.
+  const unowned = { getItemsWithCompactionOwnership: undefined, addItemsWithCompactionOwnership: undefined }
+  return withParts(session, {
+    ...Object.fromEntries(steps),
+    ...unowned,
+    addItems: stepped('session addItems', add),
+  })
+}
+
+/** The other methods still get the original as `this`, which may have private fields. */
+function withParts<Given extends object>(given: Given, parts: object): Given {
+  const get = (_: Given, name: PropertyKey): unknown => {
+    const value: unknown = Reflect.get(Object.hasOwn(parts, name) ? parts : given, name)
+    return typeof value === 'function' ? value.bind(given) : value
+  }
+  return new Proxy(given, { get })
+}

@@ -1,0 +1,108 @@
+import { type Model, type ModelRequest, type StreamEvent, Usage } from '@openai/agents'
+import { Budget } from '../../blocks/resilience/budgets/budget.ts'
+import type { RunningStep } from '../../blocks/workflows/engine/workflow-context.ts'
+import { withAnySignal } from '../../core/base/any-signal.ts'
+import { leafStep, stepLife, withEffect, type WithStepLife } from '../../core/block/step-origin.ts'
+import { finalIfRefused, reject } from '../../core/retries/retry-errors.ts'
+import { thrownBy } from '../agents/tool-step.ts'
+import { current, type Turn } from './turn.ts'
+
+type Attempt<Reply> = (
+  request: ModelRequest,
+  step: RunningStep,
+) => Promise<{ usage: Partial<Usage>; reply: Reply }>
+
+export function durableModel(model: Model): Model {
+  return {
+    supportsPromptModelSelection: model.supportsPromptModelSelection,
+    getRetryAdvice: model.getRetryAdvice?.bind(model),
+    async getResponse(request) {
+      const turn = current.getStore()?.turn
+      if (turn === undefined) return await model.getResponse(request)
+      const reply = await modelStep(turn, request, {}, async (sent) => {
+        const response = await model.getResponse(sent)
+        return { usage: response.usage, reply: response }
+      })
+      return { ...reply, usage: new Usage(reply.usage) }
+    },
+    getStreamedResponse(request) {
+      const turn = current.getStore()?.turn
+      return turn === undefined ? model.getStreamedResponse(request) : streamOf(turn, model, request)
+    },
+  }
+}
+
+/** Words pass at once. The last event starts the tools, so it waits until the reply is stored. */
+async function* streamOf(turn: Turn, model: Model, request: ModelRequest): AsyncGenerator<StreamEvent> {
+  let out!: ReadableStreamDefaultController<StreamEvent>
+  const stream = new ReadableStream<StreamEvent>({ start: (controller) => void (out = controller) })
+  let [passed, isSpoiled] = [0, false]
+  const attempt: Attempt<StreamEvent[]> = async (sent, step) => {
+    const [reply, life] = [[] as StreamEvent[], (step as WithStepLife)[stepLife]?.()]
+    let usage: Partial<Usage> | undefined
+    turn.onAttempt()
+    try {
+      for await (const event of model.getStreamedResponse(sent)) {
+        sent.signal?.throwIfAborted()
+        life?.touch()
+        reply.push(event)
+        if (event.type === 'response_done') usage = event.response.usage as Partial<Usage>
+        if (usage === undefined) out.enqueue(reply[passed++] as StreamEvent)
+      }
+      if (usage === undefined) throw new Error("the model's stream ended before its reply was complete")
+      return { usage, reply }
+    } catch (error) {
+      // The application has had this attempt's words, and only a replay takes them back.
+      if (passed > 0 && !isSpoiled) [isSpoiled] = [true, (turn.pass.spoiled += 1)]
+      throw error
+    }
+  }
+  const ended = modelStep(turn, request, { heartbeatTimeout: '5m' }, attempt).finally(() => out.close())
+  ended.catch(() => void (turn.pass.spoiled -= Number(isSpoiled)))
+  yield* stream.values({ preventCancel: true })
+  yield* (await ended).slice(passed)
+}
+
+async function modelStep<Reply>(
+  turn: Turn,
+  request: ModelRequest,
+  limits: object,
+  attempt: Attempt<Reply>,
+): Promise<Reply> {
+  const { workflow, pass, budget } = turn
+  const tokensOf = ({ usage }: { usage: Partial<Usage> }) => ({
+    input: usage.inputTokens,
+    output: usage.outputTokens,
+  })
+  const run = (step: RunningStep) =>
+    withAnySignal([step.signal, request.signal], async (signal) => {
+      const call = () => current.run({ step }, attempt, { ...request, signal }, step)
+      const input = [request.systemInstructions, request.input, request.tools]
+      const estimate = {
+        input,
+        maxOutputTokens: request.modelSettings.maxTokens,
+        during: step,
+        signal,
+        tokensOf,
+      }
+      const answer = await (budget
+        ? Budget.callModel<Awaited<ReturnType<typeof attempt>>>(budget, estimate, call)
+        : call()
+      ).catch((error: unknown) =>
+        Promise.reject(request.signal?.aborted === true ? reject(error as Error) : finalIfRefused(error)),
+      )
+      return { tokens: tokensOf(answer), reply: pass.storable(answer.reply) as Reply }
+    })
+  // A model changes nothing, unless its provider runs tools.
+  const effect = request.tools.some(({ type }) => type === 'hosted_tool') ? 'external' : 'none'
+  const options = withEffect(effect, {
+    attempts: pass.attempts,
+    ...limits,
+    ...turn.modelStep,
+    [leafStep]: true,
+  })
+  const stored = await workflow
+    .step('model', run, options)
+    .catch((error: unknown) => Promise.reject(thrownBy(error)))
+  return (stored as { readonly reply: Reply }).reply
+}

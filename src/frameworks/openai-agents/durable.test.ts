@@ -1,0 +1,155 @@
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { Agent, type MCPServer, type Model, OpenAIProvider, Runner, shellTool, tool } from '@openai/agents'
+import { assistantMessage, functionCall } from '@openai/agents/testing'
+import { open } from 'althing'
+import { expect, onTestFinished, test } from 'vitest'
+import { z } from 'zod'
+import { testWorkflow, type WorkflowTest } from '../../testing/workflows/index.ts'
+import { modelOf, useSpans } from './agent-scene.test-support.ts'
+import { durable, idempotencyKey } from './index.ts'
+
+const spans = useSpans()
+const scene = (body: (context: WorkflowTest) => unknown, crashes = false) =>
+  testWorkflow(body, { compatibility: '0.7', crashes })
+/** Calls the tool, and then repeats its output. */
+const calling = (name: string) =>
+  modelOf(({ input }) => {
+    const last = input.at(-1) as { output?: { text?: string } }
+    return [
+      last.output ? assistantMessage(JSON.stringify(last.output)) : functionCall(name, {}, { callId: 'c' }),
+    ]
+  })
+const pay = (execute: () => unknown) =>
+  tool({ name: 'pay', description: '', parameters: z.object({}), needsApproval: true, execute })
+
+test('a run that waits for days reports each span and hook once, and only true approves', () =>
+  scene(async ({ althing, sleep }) => {
+    const [hooks, tokens, runner] = [[] as string[], [] as string[], new Runner()]
+    const agent = new Agent({ name: 'a', model: calling('pay'), tools: [pay(() => 'paid')] })
+    agent.on('agent_start', () => hooks.push('start'))
+    runner.on('agent_tool_end', (_context, _agent, _tool, output) => hooks.push(output))
+    const turns = althing.workflows.open('turn', async (workflow) => {
+      const own = durable(workflow, { runner, approvalTimeout: '3d' })
+      const state = await own.approvals(await own.run(agent, 'pay'), (token) => tokens.push(token))
+      const { finalOutput } = await own.run(agent, state)
+      await workflow.sleep('rest', '1d')
+      return finalOutput
+    })
+    spans.length = 0
+    await turns.start(null, { id: 'yes' })
+    await sleep('2d')
+    await althing.workflows.resolveToken(tokens[0] as string, true)
+    expect(await turns.result('yes')).toContain('paid')
+    expect(hooks).toEqual(['start', 'paid'])
+    expect(spans.filter((span) => /^(gen|func)/.test(span))).toEqual([
+      'generation',
+      'function pay',
+      'generation',
+    ])
+    await turns.start(null, { id: 'truthy' })
+    await sleep('1s')
+    await althing.workflows.resolveToken(tokens[1] as string, 'true')
+    for (const answer of [await turns.result('truthy'), await turns.run(null)])
+      expect(answer).toContain('not approved')
+  }))
+
+test('the words of a stream that was cut off are replaced', () =>
+  scene(async ({ althing }) => {
+    let calls = 0
+    const whole = modelOf(() => [assistantMessage('Hello')])
+    const model: Model = {
+      ...whole,
+      async *getStreamedResponse(request) {
+        if (++calls > 1) return yield* whole.getStreamedResponse(request)
+        for (const delta of ['Hel', 'p ', 'me']) yield { type: 'output_text_delta', delta }
+        await new Promise((resolve) => setTimeout(resolve, 20))
+      },
+    }
+    const output = (id: string) => althing.bus.live(id)
+    const turns = althing.workflows.open(
+      'turn',
+      async (workflow) => {
+        const runner = durable(workflow, { live: output(workflow.id) })
+        const result = await runner.run(new Agent({ name: 'a', model }), 'hi', { stream: true })
+        await runner.show(result.toTextStream())
+        return result.finalOutput
+      },
+      { output },
+    )
+    expect(await turns.run(null, { id: '1' })).toBe('Hello')
+    expect([calls, (await output('1').read())?.chunks]).toEqual([2, ['Hel', 'lo']])
+  }))
+
+test("an MCP server's tools are steps, with a crash at each commit", () =>
+  scene(async ({ althing }) => {
+    const keys = new Set<string>()
+    const server = {
+      name: 'files',
+      cacheToolsList: true,
+      listTools: async () => [
+        {
+          name: 'read',
+          inputSchema: { type: 'object', properties: {}, required: [], additionalProperties: false },
+        },
+      ],
+      callTool: async () => (keys.add(idempotencyKey()), [{ type: 'text', text: 'contents' }]),
+    } as unknown as MCPServer
+    const agent = new Agent({ name: 'a', model: calling('read'), mcpServers: [server] })
+    const turns = althing.workflows.open(
+      'turn',
+      async (workflow) => (await durable(workflow).run(agent, 'read')).finalOutput,
+    )
+    expect([await turns.run(null), keys.size]).toEqual([expect.stringContaining('contents'), 1])
+  }, true))
+
+test("OpenAI's own client works by a model's name, with retries, tokens and a budget", async () => {
+  // The client itself tries three times.
+  const statuses = [503, 503, 503, 200, 400]
+  const server = createServer((request, response) => {
+    const choices = [{ index: 0, finish_reason: 'stop', message: { role: 'assistant', content: 'Hello' } }]
+    const body = { id: '1', choices, usage: { prompt_tokens: 70, completion_tokens: 7, total_tokens: 77 } }
+    const status = statuses.shift() ?? 500
+    request.resume()
+    response.writeHead(status, { 'content-type': 'application/json', 'retry-after-ms': '1' })
+    response.end(JSON.stringify(status === 200 ? body : { error: { message: `it says ${status}` } }))
+  })
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+  onTestFinished(() => server.close().closeAllConnections())
+  const baseURL = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  const runner = new Runner({
+    modelProvider: new OpenAIProvider({ baseURL, apiKey: 'none', useResponses: false }),
+  })
+  await using althing = await open('memory:', { compatibility: '0.7', logger: { log: () => {} } })
+  const budget = althing.resilience.budget('model', { tokens: 100_000 })
+  const turns = althing.workflows.open('turn', async (workflow) => {
+    const own = durable(workflow, { runner, budget, modelStep: { backoff: { first: 1, max: 1 } } })
+    const { finalOutput, state } = await own.run(new Agent({ name: 'a', model: 'small' }), 'hi')
+    return [finalOutput, state.usage.totalTokens]
+  })
+  expect(await turns.run(null, { id: '1' })).toEqual(['Hello', 77])
+  expect((await turns.history('1')).steps).toMatchObject([
+    { attempts: 2, result: { tokens: { input: 70, output: 7 } } },
+  ])
+  expect(await budget.usage()).toMatchObject({ requests: 2 })
+  await expect(turns.run(null)).rejects.toThrow('it says 400')
+})
+
+test('refuses what it cannot make durable, before any call', () =>
+  scene(async ({ althing }) => {
+    const model = modelOf(() => expect.unreachable())
+    const tools = [
+      new Agent({ name: 'expert' }).asTool({}),
+      shellTool({ shell: { run: async () => ({ output: [] }) } }),
+    ]
+    const turns = althing.workflows.open('turn', async (workflow, at: number) => {
+      const agent = new Agent({ name: 'a', model, tools: tools.slice(at, at + 1) })
+      return await durable(workflow)
+        .run(agent, 'hi')
+        .catch(({ message }: Error) => message)
+    })
+    expect(await turns.run(0)).toContain('durableAgent(agent).asTool()')
+    expect(await turns.run(1)).toContain('a function tool')
+    expect(() => durable({} as never)).toThrow('workflow')
+    expect(() => idempotencyKey()).toThrow('durable()')
+  }))

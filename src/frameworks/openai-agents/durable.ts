@@ -1,0 +1,181 @@
+import { isDeepStrictEqual } from 'node:util'
+import {
+  Runner,
+  type RunState,
+  type RunToolApprovalItem,
+  type Session,
+  type TracingProcessor,
+} from '@openai/agents'
+import type { LiveStream } from '../../blocks/bus/live/live-stream.ts'
+import type { Budget } from '../../blocks/resilience/budgets/budget.ts'
+import { type FunctionPass, passOf } from '../../blocks/workflows/engine/function-pass.ts'
+import type {
+  RunningStep,
+  WorkflowContext,
+  WorkflowStepOptions,
+} from '../../blocks/workflows/engine/workflow-context.ts'
+import type { Duration } from '../../core/base/duration.ts'
+import { ifError, invalidArgument } from '../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { ReplayedOutput } from '../agents/replayed-output.ts'
+import { nameOf } from '../agents/tool-step.ts'
+import { type AnyAgent, durableAgent, durableGuardrails, durableSession, emitOnce } from './durable-agent.ts'
+import { durableModel } from './durable-model.ts'
+import { current, isNew } from './turn.ts'
+
+/** Options for {@link durable}. */
+export interface DurableRunnerOptions {
+  /** A runner whose settings and hooks apply. Default: the SDK's defaults. */
+  readonly runner?: Runner
+  /** Gets the chunks that you pass to `show`. Pass the workflow's `output`. Default: none. */
+  readonly live?: Pick<LiveStream<never>, 'name' | 'produce'>
+  /** Each model call waits for its share of this budget. Default: none. */
+  readonly budget?: Budget
+  /** Retries and time limits of each model call. Default: the workflow's, and five minutes of silence in a stream. */
+  readonly modelStep?: Omit<WorkflowStepOptions, 'compensate'>
+  /** A call is rejected if its approval gets no answer within this time. Default `'1d'`. */
+  readonly approvalTimeout?: Duration
+}
+
+/** Runs agents of the OpenAI Agents SDK in one workflow. */
+export interface DurableRunner {
+  /** The SDK's `run`, with each call of a model, tool, guardrail or session as a step. */
+  readonly run: Runner['run']
+  /**
+   * Waits for a person to answer each of the result's `interruptions`, and returns the state to run next. `ask` runs as
+   * a step. Pass its token and `true` to `althing.workflows.resolveToken`; any other answer rejects the call.
+   */
+  approvals<State>(
+    result: { readonly interruptions: readonly RunToolApprovalItem[]; readonly state: State },
+    ask: (token: string, call: RunToolApprovalItem, step: RunningStep) => unknown,
+  ): Promise<State>
+  /** Writes your stream to `live`, such as `result.toTextStream()`. A replay writes only what the reader lacks. */
+  show(chunks: AsyncIterable<unknown>): Promise<void>
+}
+
+/**
+ * Returns a runner for this workflow. Call it in the workflow's function, and not inside a step.
+ *
+ * @example
+ * ```ts
+ * import type { Agent } from '@openai/agents'
+ * import { durable } from 'althing/openai-agents'
+ * declare const agent: Agent
+ * althing.workflows.open('turn', async (workflow, text: string) => (await durable(workflow).run(agent, text)).finalOutput)
+ * ```
+ */
+export function durable(workflow: WorkflowContext, options: DurableRunnerOptions = {}): DurableRunner {
+  const pass = passOf(Object(workflow))
+  if (pass === undefined)
+    throw invalidArgument('workflow', typeof workflow, "the first argument of a workflow's function")
+  assertKnownOptions(options, ['runner', 'live', 'budget', 'modelStep', 'approvalTimeout'])
+  const { runner = new Runner(), live, budget, modelStep, approvalTimeout = '1d' } = options
+  if (runner?.config === undefined) throw invalidArgument('runner', typeof runner, 'a Runner')
+  const [page, { config }] = [pageOf(pass, live as LiveStream<unknown> | undefined), runner]
+  const counts = eventCounts.get(pass) ?? new Map<string, number>()
+  eventCounts.set(pass, counts)
+
+  const run = async (
+    agent: AnyAgent,
+    input: string,
+    given: { context?: unknown; session?: Session } = {},
+  ) => {
+    const own = new Runner({
+      ...config,
+      // The passes of a run share its trace. A state that is resumed has one already.
+      traceId:
+        config.traceId ??
+        (typeof input === 'string' || Array.isArray(input)
+          ? `trace_${workflow.uuid().replaceAll('-', '')}`
+          : undefined),
+      model: typeof config.model === 'object' ? durableModel(config.model) : config.model,
+      modelProvider: { getModel: async (name) => durableModel(await config.modelProvider.getModel(name)) },
+      inputGuardrails: durableGuardrails(config.inputGuardrails),
+      outputGuardrails: durableGuardrails(config.outputGuardrails),
+    })
+    own.emit = emitOnce(runner, 'runner')
+    const held = (input as { _context?: object })._context ?? given.context
+    const context: unknown =
+      held !== undefined && 'isToolApproved' in Object(held) ? Reflect.get(held as object, 'context') : held
+    const turn = { workflow, pass, budget, modelStep, context, counts, onAttempt: page.cut }
+    const session = given.session && durableSession(given.session)
+    return await current.run({ turn }, () => own.run(durableAgent(agent), input, { ...given, session } as {}))
+  }
+
+  const approvals: DurableRunner['approvals'] = async ({ interruptions, state }, ask) => {
+    const answers = interruptions.map(async (call) => {
+      const name = nameOf({
+        toolName: call.name ?? 'tool',
+        toolCallId: Reflect.get(call.rawItem, 'callId') ?? '',
+      })
+      const { token, wait } = await workflow.createToken(`approval of ${name}`, { timeout: approvalTimeout })
+      await workflow.step(`ask for ${name}`, async (step) => void (await ask(token, call, step)))
+      const isApproved = (await wait().catch(ifError('timeout'))) === true
+      ;(state as RunState<unknown, AnyAgent>)[isApproved ? 'approve' : 'reject'](call)
+    })
+    await Promise.all(answers)
+    return state
+  }
+  return { run: run as Runner['run'], approvals, show: page.show }
+}
+
+const eventCounts = new WeakMap<FunctionPass, Map<string, number>>()
+
+/** A replay yields the chunks of stored calls again. The reader has them, so they are only compared. */
+function pageOf(pass: FunctionPass, live: LiveStream<unknown> | undefined) {
+  const output = live && new ReplayedOutput(pass, live, () => undefined)
+  if (output !== undefined)
+    pass.watchers.set(live?.name ?? '', { stepEnding: async () => {}, resting: () => output.close() })
+  let [kept, at] = [undefined as readonly unknown[] | undefined, 0]
+  const cut = (): void => {
+    if (kept !== undefined && at < kept.length) output?.revise((kept = kept.slice(0, at)))
+  }
+  const show = async (chunks: AsyncIterable<unknown>): Promise<void> => {
+    if (output === undefined)
+      throw invalidArgument('live', undefined, 'a stream from althing.bus.live, to call show')
+    kept ??= await output.load()
+    for await (const given of chunks) {
+      pass.touch()
+      const chunk: unknown = JSON.parse(JSON.stringify(given))
+      if (at >= kept.length || !isDeepStrictEqual(chunk, kept[at])) {
+        cut()
+        output.add(chunk)
+      }
+      at += 1
+    }
+  }
+  return { show, cut }
+}
+
+/**
+ * Returns a trace processor that passes on nothing that a replay repeats.
+ *
+ * @example
+ * ```ts
+ * import { BatchTraceProcessor, OpenAITracingExporter, setTraceProcessors } from '@openai/agents'
+ * import { reportOnce } from 'althing/openai-agents'
+ * setTraceProcessors([reportOnce(new BatchTraceProcessor(new OpenAITracingExporter()))])
+ * ```
+ */
+export function reportOnce(processor: TracingProcessor): TracingProcessor {
+  return {
+    start: () => processor.start?.(),
+    shutdown: (timeout) => processor.shutdown(timeout),
+    forceFlush: () => processor.forceFlush(),
+    onTraceStart: async (trace) => void (isNew('trace') && (await processor.onTraceStart(trace))),
+    onTraceEnd: async (trace) => void (isNew('trace end') && (await processor.onTraceEnd(trace))),
+    onSpanStart: async (span) => void (isNew(span.spanData.type) && (await processor.onSpanStart(span))),
+    onSpanEnd: async (span) => void (isNew(`${span.spanData.type} end`) && (await processor.onSpanEnd(span))),
+  }
+}
+
+/**
+ * Returns an idempotency key for the running tool call. It is the same after a crash.
+ * @throws `invalid-argument` outside a step of a durable run.
+ */
+export function idempotencyKey(): string {
+  const key = current.getStore()?.step?.key
+  if (key === undefined)
+    throw invalidArgument('caller', 'other code', 'a tool of an agent that durable() runs')
+  return key
+}

@@ -1,0 +1,89 @@
+// The SDK's loop runs as workflow code, and everything that it waits for is a step. Agents are shared by all runs,
+// so their parts find the workflow through the async context.
+import { AsyncLocalStorage } from 'node:async_hooks'
+import type { Budget } from '../../blocks/resilience/budgets/budget.ts'
+import type { FunctionPass } from '../../blocks/workflows/engine/function-pass.ts'
+import type {
+  RunningStep,
+  WorkflowContext,
+  WorkflowStepOptions,
+} from '../../blocks/workflows/engine/workflow-context.ts'
+import { withEffect } from '../../core/block/step-origin.ts'
+import { failureKind } from '../../core/retries/failure-kind.ts'
+import { reject } from '../../core/retries/retry-errors.ts'
+import { thrownBy } from '../agents/tool-step.ts'
+
+export interface Turn {
+  readonly workflow: WorkflowContext
+  readonly pass: FunctionPass
+  readonly budget: Budget | undefined
+  readonly modelStep: WorkflowStepOptions | undefined
+  /** The application's own context, which its tools may change. */
+  readonly context: unknown
+  /** How often each event has been reported. */
+  readonly counts: Map<string, number>
+  /** A streaming model is really called. */
+  readonly onAttempt: () => void
+}
+
+/** Inside a step there is no turn, so an agent that a tool or guardrail runs is part of that step. */
+export const current = new AsyncLocalStorage<{ readonly turn?: Turn; readonly step?: RunningStep }>()
+
+/** False if an earlier pass of the workflow's function has reported this event. */
+export function isNew(event: string): boolean {
+  const turn = current.getStore()?.turn
+  if (turn === undefined) return true
+  const count = (turn.counts.get(event) ?? 0) + 1
+  turn.counts.set(event, count)
+  let isFirst = false
+  void turn.pass.once(`${event} ${count}`, () => void (isFirst = true))
+  return isFirst
+}
+
+/** Makes each call of the application's function a step. Only an outage is retried, since the SDK retries nothing. */
+export function stepped<Given extends unknown[], Result>(
+  name: string | ((...given: Given) => string),
+  call: (...given: Given) => Result,
+  effect: 'none' | 'external' = 'none',
+): (...given: Given) => Promise<Awaited<Result>> {
+  return async (...given): Promise<Awaited<Result>> => {
+    const turn = current.getStore()?.turn
+    if (turn === undefined) return await call(...given)
+    const { workflow, pass, context } = turn
+    let hasRun = false
+    const run = async (step: RunningStep) => {
+      const before = fieldsOf(context)
+      try {
+        const output = pass.storable(await current.run({ step }, call, ...given))
+        const changes = [...fieldsOf(context)].filter(([field, text]) => before.get(field) !== text)
+        hasRun = true
+        return { output, changes: changes.length > 0 ? changes : undefined }
+      } catch (error) {
+        throw ['outage', 'rate-limit'].includes(failureKind(error)) ? error : reject(error as Error)
+      }
+    }
+    const options = withEffect(effect, { attempts: pass.attempts })
+    const { output, changes = [] } = await workflow
+      .step(typeof name === 'string' ? name : name(...given), run, options)
+      .catch((error: unknown) => Promise.reject(thrownBy(error)))
+    if (!hasRun) for (const [field, text] of changes) Reflect.set(context as object, field, JSON.parse(text))
+    return output as Awaited<Result>
+  }
+}
+
+/** The fields that hold plain data, as JSON. Clients and other instances are the same in every replay. */
+function fieldsOf(context: unknown): Map<string, string> {
+  const onlyData = function (this: Record<string, unknown>, key: string, value: unknown): unknown {
+    const given = this[key]
+    if (Object(given) !== given || [Object, Array].includes(given?.constructor as never)) return value
+    throw new TypeError('it is no plain data')
+  }
+  const fields = new Map<string, string>()
+  for (const [field, value] of Object.entries(Object(context)))
+    try {
+      fields.set(field, JSON.stringify(value, onlyData) ?? 'null')
+    } catch {
+      // A change to it is not replayed.
+    }
+  return fields
+}
