@@ -1,19 +1,23 @@
 import { isAtLeast, releases } from '../../src/core/contracts/compatibility.ts'
 import { type DifferenceRow, differences } from '../../src/core/contracts/differences.ts'
 
-/** The rows from 0.6 on, newest release first, and those that only an older setting changes. */
+/** What each setting selects, and then what the older settings restore. The newest release comes first. */
 export function compatibilityReference(): string {
   const rows = Object.values<DifferenceRow>(differences)
-  const newer = releases.filter((release) => isAtLeast(release, '0.6')).toReversed()
-  const restored = releases.flatMap((release, i) => {
-    const own = rows.filter(({ since, isDefault }) => isDefault && since === releases[i + 1])
-    return section(`Behaviour that \`'${release}'\` restores`, [`with \`'${release}'\``, 'default'], own)
-  })
-  const selected = newer.flatMap((release) => {
-    const own = rows.filter(({ since, isDefault }) => since === release && !isDefault)
+  const selected = releases.map((release) => {
+    const own = rows.filter((row) => row.since === release && needsSetting(row))
     return section(`Defaults of ${release}`, ['before', `with \`'${release}'\``], own)
   })
-  return [...selected, ...restored].join('\n\n')
+  const restored = releases.map((release, i) => {
+    const own = rows.filter((row) => row.since === releases[i + 1] && !needsSetting(row))
+    return section(`Behaviour that \`'${release}'\` restores`, [`with \`'${release}'\``, 'default'], own)
+  })
+  return [...selected.toReversed(), ...restored.toReversed()].flat().join('\n\n')
+}
+
+/** Without a setting, a program behaves as in 0.4. */
+function needsSetting({ since, isDefault }: DifferenceRow): boolean {
+  return isAtLeast(since, '0.5') && !isDefault
 }
 
 function section(title: string, heads: readonly string[], rows: readonly DifferenceRow[]): string[] {
@@ -22,5 +26,7 @@ function section(title: string, heads: readonly string[], rows: readonly Differe
     ['blocks', ...heads],
     ['---', '---', '---'],
   ].concat(rows.map(({ blocks, before, after }) => [blocks?.join(', ') ?? 'all', before, after]))
-  return [`## ${title}`, lines.map((cells) => `| ${cells.join(' | ')} |`).join('\n')]
+  // The oldest rows name no blocks.
+  const first = rows.some(({ blocks }) => blocks !== undefined) ? 0 : 1
+  return [`## ${title}`, lines.map((cells) => `| ${cells.slice(first).join(' | ')} |`).join('\n')]
 }

@@ -259,10 +259,8 @@ test('the variable is the default of the option, and other values are refused', 
   await expect(open('memory:')).rejects.toThrow(/ALTHING_COMPATIBILITY.*old/)
 })
 
-// Later rows are in a generated page.
-test.each(['0.2', '0.3', '0.5'])('the manual lists every difference of %s', (release) => {
-  const rows = Object.values(differences).flatMap((row) =>
-    row.since === release && !('isDefault' in row) ? `| ${row.before} | ${row.after} |` : [],
-  )
-  expect(readFileSync('docs/operations/upgrades.md', 'utf8')).toContain(rows.join('\n'))
+test('the manual lists every difference', () => {
+  const page = readFileSync('docs/reference/compatibility.md', 'utf8')
+  const rows = Object.values(differences).map(({ before, after }) => `| ${before} | ${after} |`)
+  expect(rows.filter((row) => !page.includes(row))).toEqual([])
 })
