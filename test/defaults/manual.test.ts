@@ -1,4 +1,4 @@
-// Every figure in the manual's table of defaults comes from the code, mostly by way of the pinned list.
+// Every figure in the manual's tables of defaults comes from the code, mostly by way of the pinned list.
 import { expect, test } from 'vitest'
 import { actorLimits } from '../../src/blocks/actors/actor-parts.ts'
 import { headerFrom } from '../../src/blocks/queues/job-options.ts'
@@ -35,11 +35,33 @@ const sources: Record<string, readonly (string | number | undefined)[]> = {
   configuration: ['ConfigServiceOptions.maxHistory'],
   file: ['FileServiceOptions.keepDeletedFor'],
   store: ['LocalStoreOptions.keepRevisions', 'LocalStoreOptions.keepMs'],
+  client: [
+    'OpenOptions.timeout',
+    'OpenOptions.maxOutage',
+    'LeaseKeeperOptions.maxStall',
+    'PostgresStoreOptions.maxConnections',
+  ],
+  'queue worker': ['ProcessOptions.concurrency', 'JobBatchOptions.size'],
+  'workflow worker': ['StepOptions.timeout', 'WorkflowTokenOptions.timeout', 'WorkflowOptions.concurrency'],
+  'actor host': [
+    'ActorsOptions.timeout',
+    'ActorHostOptions.idle',
+    'ActorHostOptions.maxAwake',
+    'ActorsOptions.partitions',
+  ],
+  schedule: ['ScheduleOptions.startWithin'],
+  cache: ['CacheOptions.loadWait', 'CacheOptions.maxStale', 'CacheOptions.missTtl'],
+  lock: ['AcquireAllOptions.ttl', 'AcquireAllOptions.waitTimeout in locks', 'LockServiceOptions.maxWaiters'],
+  election: ['CampaignOptions.ttl'],
+  registration: ['RegisterOptions.ttl'],
+  topic: ['ConsumeOptions.handOverTimeout', 'TopicOptions.partitions'],
+  shutdown: ['ShutdownOptions.grace'],
 }
 
+/** Names and values. One of several fallbacks has its place in its name, as in `Options.ttl in locks`. */
 const pinned = readText('test/defaults/defaults.txt')
   .split('\n')
-  .map((line) => line.split(' = '))
+  .map((line) => line.replace(/( = .*)( in \w+)$/, '$2$1').split(' = '))
 
 function figureOf(text = 'unlimited'): number {
   const bare = text.replace(/[",]/g, '')
@@ -54,7 +76,7 @@ function inCode(source: string | number | undefined): number | undefined {
   return line && figureOf(line[1])
 }
 
-test('the table of defaults has the figures of the code', () => {
+test('the tables of defaults have the figures of the code', () => {
   const rows = [...readText('docs/reference/defaults.md').matchAll(/^\| \[(.+?)\]\S+ (.*)/gm)]
   expect(
     rows.map(([, name, cells = '']) => [
