@@ -74,6 +74,8 @@ export class ChatTurns {
   async stop(id: string, reason: string): Promise<void> {
     const status = await this.runs.status(id).catch(ifError('not-found'))
     if (status === undefined || status.state === 'completed') return
+    // A failed turn is kept for longer than the run that has handed it over.
+    if (this.#althing.world.clock.wallMs() - (status.endMs ?? Infinity) > this.keepMs / 2) return
     const isSaving = status.state === 'running' && status.steps.some(({ name }) => name === endStep)
     if (!isSaving && status.endMs === undefined) await this.runs.terminate(id, { reason })
     const waiting = new AbortController()

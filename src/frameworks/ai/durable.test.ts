@@ -307,6 +307,63 @@ test("under 0.6, the SDK's loop inside a step parks at once, and says why", () =
     })
   }))
 
+test.each(['prepareCall', 'a later field'])('a tool from %s waits for its approval', (source) =>
+  scene(async ({ althing: { workflows }, sleep }) => {
+    const [tokens, paid] = [[] as string[], [] as string[]]
+    const turns = workflows.open('turn', async (workflow) => {
+      const own = { pay: toolOf(() => paid.push(workflow.id)) }
+      const prepareCall = <Call>(given: Call): Call =>
+        source === 'prepareCall' ? { ...given, tools: own } : given
+      const base = {
+        model: callingModel(call('1', 'pay')),
+        tools,
+        toolApproval: { pay: 'user-approval' },
+        prepareCall,
+      } as const
+      const settings = durable(workflow, base, { onApproval: ({ token }) => tokens.push(token) })
+      await new ToolLoopAgent(source === 'prepareCall' ? settings : { ...settings, tools: own }).generate({
+        prompt: '?',
+      })
+    })
+    for (const id of ['no', 'yes']) {
+      await turns.start(null, { id })
+      await sleep('1h')
+      expect(paid).toEqual([])
+      await workflows.resolveToken(tokens.at(-1) ?? '', id === 'yes')
+      await turns.result(id)
+    }
+    expect(paid).toEqual(['yes'])
+  }),
+)
+
+test('a cut-off answer is retried, NaN is stored as JSON, and telemetry hears of no replay', () =>
+  scene(async ({ althing: { workflows } }) => {
+    const [reported, cut] = [
+      [] as string[],
+      [{ ...finish(), finishReason: { unified: 'interrupted', raw: undefined } } as const],
+    ]
+    const integrations = {
+      onLanguageModelCallEnd: () => void reported.push('model'),
+      onToolExecutionEnd: () => void reported.push('tool'),
+    }
+    const model = modelOf((request) =>
+      roundOf(request) === 0
+        ? [call('1', 'mean'), finish('tool-calls')]
+        : [...text(JSON.stringify(heardIn(request)) + cut.length), cut.pop() ?? finish()],
+    )
+    const settings = {
+      model,
+      tools: { mean: toolOf(() => ({ mean: Number.NaN })) },
+      telemetry: { integrations },
+    }
+    const turns = workflows.open(
+      'turn',
+      async (workflow) =>
+        await streamText({ ...durable(workflow, settings), prompt: '?', stopWhen: isStepCount(5) }).text,
+    )
+    expect([await turns.run(null), reported]).toEqual(['[{"mean":null}]0', ['model', 'tool', 'model']])
+  }))
+
 const model = callingModel()
 const tools = { pay: toolOf(() => {}) }
 

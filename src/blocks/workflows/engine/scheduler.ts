@@ -130,8 +130,7 @@ export class Scheduler {
   }
 
   get #lingerMs(): number {
-    const { replay, pass, hasYielded, lifecycle } = this.#execution
-    if (hasYielded && pass.spoiled > 0) return 0
+    const { replay, pass, lifecycle } = this.#execution
     if (replay.expectsLateCall) return lingerMs.lateCall
     if (pass.watchers.size === 0 || lifecycle.phase !== 'running') return 0
     return replay.isOver ? lingerMs.stream : lingerMs.streamedReplay
