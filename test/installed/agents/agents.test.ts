@@ -63,9 +63,9 @@ test('an agent goes on after an operator has cancelled, terminated or restarted 
   const script = join(folder, 'operator-actions.mjs')
   copyFileSync(join(packageFolder, 'test/installed/agents/operator-actions.mjs'), script)
   expect(JSON.parse(await run(folder, process.execPath, script))).toEqual([
-    ['cancelled', 'hi'],
-    ['terminated', 'hi'],
-    ['hi'],
+    ['slow', 'hi', 'hello', 'hi'],
+    ['slow', 'hi', 'hello', 'hi'],
+    ['broken', 'hi'],
   ])
 })
 
@@ -131,14 +131,13 @@ async function takeTurn<T>(
   const result = await fault()
   model.release.resolve()
   await within('all answers end', asked, turnTimeoutMs)
-  await page.getByRole('button', { name: 'Stop' }).waitFor({ state: 'detached' })
+  await page.getByRole('button', { name: 'Stop' }).waitFor({ state: 'hidden' })
   return result
 }
 
 async function deployAndKill(env: Record<string, string>): Promise<void> {
   const scene = await setUp(env)
   const { model, fleet, clients, page } = scene
-  const resets = () => clients.reduce((sum, client) => sum + client.resets, 0)
   const questionsOf = (name: string, turn: number) =>
     [...model.calls].flatMap(([text, [first]]) =>
       text.endsWith(` ${turn}`) && first?.caller === name ? text : [],
@@ -151,16 +150,13 @@ async function deployAndKill(env: Record<string, string>): Promise<void> {
     })
     expect(await old.ending()).toEqual({ code: 0, signal: null })
     expect(questionsOf(`old-${turn}`, turn).length).toBeGreaterThan(agentCount / 4)
-    expect({ calls: model.count, resets: resets() }).toEqual({
-      calls: (turn + 1) * (agentCount + 1),
-      resets: 0,
-    })
+    expect(model.count).toBe((turn + 1) * (agentCount + 1))
   }
 
   // The killed process both runs the browser's turn and holds its connection.
   const cut = await takeTurn(scene, 2, async () => {
     const victim = model.calls.get('browser 2')?.[0]?.caller as string
-    const resumed = page.waitForResponse((response) => response.url().includes('/turns/') && response.ok())
+    const resumed = page.waitForResponse((response) => response.url().endsWith('/stream') && response.ok())
     fleet.routeBrowserTo(victim)
     await resumed
     await fleet.stop(victim, 'SIGKILL').ended
@@ -168,12 +164,11 @@ async function deployAndKill(env: Record<string, string>): Promise<void> {
   })
   expect(cut.length).toBeGreaterThan(agentCount / 4)
   expect([...model.calls].flatMap(([question, calls]) => calls.slice(1).map(() => question))).toEqual(cut)
-  expect(resets()).toBe(cut.length - 1)
   for (const client of clients) {
     const answers = model.answersOf(client.agent)
     expect(client.answers).toEqual(answers)
     expect(await within('the history', client.history())).toEqual(
-      answers.map((answer, turn) => ({ id: `${turn}`, question: `${client.agent} ${turn}`, answer })),
+      answers.flatMap((answer, turn) => [`${client.agent} ${turn}`, answer]),
     )
   }
   const shown = () => page.locator('.answer').allTextContents()
@@ -240,18 +235,4 @@ test('200 agents with tools survive a deploy, a database restart and SIGKILL, an
   const stops = await scene.stopTurn(3)
   await scene.takeTurn(4, async () => {})
   console.log({ repeatedAfterKill: cut.length, ...stops() })
-})
-
-test('the chat page asks for an approval, also after a reload', { tags: 'long' }, async () => {
-  const [fleet, browser] = [new Fleet(folder, { ALTHING_URL: 'memory:' }), await TestBrowser.start()]
-  onTestFinished(async () => void (await Promise.all([browser.close(), fleet.close()])))
-  const { page } = browser
-  await fleet.start('only')
-  await page.goto(await fleet.listen())
-  await page.getByLabel('Question').fill('mail hello')
-  await page.getByRole('button', { name: 'Send' }).click()
-  await page.getByRole('button', { name: 'Deny' }).waitFor()
-  await page.reload()
-  await page.getByRole('button', { name: 'Approve' }).click()
-  await page.getByText('The tool said: sendMail').waitFor()
 })

@@ -1,18 +1,21 @@
-import { once } from 'node:events'
-import { type IncomingMessage, request } from 'node:http'
-import { json } from 'node:stream/consumers'
-import type { LiveEvent } from 'althing/messaging'
+import {
+  DefaultChatTransport,
+  isToolUIPart,
+  readUIMessageStream,
+  type UIMessage,
+  type UIMessageChunk,
+} from 'ai'
 import { pause } from '../../processes/support/eventually.ts'
 import type { Fleet } from './fleet.ts'
 
-type Event = LiveEvent<{ readonly type: string; readonly delta?: string; readonly approvalId?: string }>
+const textOf = ({ parts }: UIMessage): string =>
+  parts.map((part) => (part.type === 'text' ? part.text : '')).join('')
 
 /** Does for one agent what the chat page does. Each request goes to the next process. */
 export class ChatClient {
   readonly agent: string
-  /** The text shown for each turn. */
+  /** The text shown for each turn, with `stopped` after a Stop. */
   readonly answers: string[] = []
-  resets = 0
   readonly #fleet: Fleet
   readonly #signal: AbortSignal
 
@@ -22,55 +25,59 @@ export class ChatClient {
     this.#signal = signal
   }
 
+  /** Approves every call. A repeated POST joins its turn, so a cut response is simply asked for again. */
   async ask(turn: number): Promise<void> {
-    const path = `/agents/${this.agent}/turns/${turn}`
-    await this.#repeat(async () => (await this.#send('PUT', path, `${this.agent} ${turn}`)).resume())
-    this.answers[turn] = ''
-    let after = ''
-    await this.#repeat(async () => {
-      let rest = ''
-      for await (const text of (await this.#send('GET', `${path}?after=${after}`)).setEncoding('utf8')) {
-        const lines = (rest + text).split('\n')
-        rest = lines.pop() as string
-        for (const line of lines.filter((each) => each.startsWith('data: '))) {
-          const event = JSON.parse(line.slice('data: '.length)) as Event
-          after = event.id
-          this.#show(turn, event)
-          if (event.type === 'end') return
-        }
-      }
-      throw new Error('the stream was cut')
+    let next: UIMessage | undefined = {
+      id: `${turn}`,
+      role: 'user',
+      parts: [{ type: 'text', text: `${this.agent} ${turn}` }],
+    }
+    while (next !== undefined) {
+      const sent: UIMessage = next
+      const message = await this.#repeat(() => this.#follow(turn, sent))
+      const asked =
+        message?.parts.filter(isToolUIPart).filter(({ state }) => state === 'approval-requested') ?? []
+      for (const part of asked)
+        Object.assign(part, { state: 'approval-responded', approval: { ...part.approval, approved: true } })
+      next = asked.length > 0 ? message : undefined
+    }
+  }
+
+  async stop(): Promise<void> {
+    await this.#repeat(() => this.#fetch('/chat/main/stream', { method: 'DELETE' }))
+  }
+
+  /** The text of each stored message. */
+  history(): Promise<string[] | undefined> {
+    return this.#repeat(async () => ((await (await this.#fetch('')).json()) as UIMessage[]).map(textOf))
+  }
+
+  async #follow(turn: number, sent: UIMessage): Promise<UIMessage | undefined> {
+    const transport = new DefaultChatTransport({ fetch: (_, options) => this.#fetch('/chat', options) })
+    const request = { chatId: 'main', messages: [sent], messageId: undefined, abortSignal: undefined }
+    let last: UIMessageChunk['type'] | undefined
+    const watch = new TransformStream<UIMessageChunk>({
+      transform: (chunk, out) => out.enqueue(((last = chunk.type), chunk)),
     })
-  }
-
-  async post(turn: number, action: string): Promise<void> {
-    await this.#repeat(async () =>
-      (await this.#send('POST', `/agents/${this.agent}/turns/${turn}/${action}`)).resume(),
+    const stream = (await transport.sendMessages({ ...request, trigger: 'submit-message' })).pipeThrough(
+      watch,
     )
+    let message = sent.role === 'assistant' ? structuredClone(sent) : undefined
+    for await (message of readUIMessageStream({ stream, message, terminateOnError: true }))
+      this.answers[turn] = textOf(message)
+    if (last === 'finish') return message
+    if (last !== 'abort') throw new Error('the stream was cut')
+    this.answers[turn] += 'stopped'
+    return undefined
   }
 
-  history(): Promise<unknown> {
-    return this.#repeat(async () => await json(await this.#send('GET', `/agents/${this.agent}`)))
-  }
-
-  #show(turn: number, event: Event): void {
-    if (event.type === 'chunk') this.answers[turn] += event.data.delta ?? ''
-    if (event.type === 'chunk' && event.data.type === 'tool-approval-request')
-      void this.#repeat(async () =>
-        (await this.#send('POST', `/approvals/${event.data.approvalId}/approve`)).resume(),
-      )
-    if (event.type === 'end') this.answers[turn] += event.error ?? ''
-    if (event.type !== 'reset') return
-    this.answers[turn] = ''
-    this.resets += 1
-  }
-
-  async #send(method: string, path: string, body?: string): Promise<IncomingMessage> {
-    const url = `http://127.0.0.1:${this.#fleet.nextPort()}${path}`
-    const sent = request(url, { method }).on('error', () => {})
-    const [response] = (await once(sent.end(body), 'response')) as [IncomingMessage]
-    if ((response.statusCode as number) < 300 || response.statusCode === 409) return response
-    throw new Error(`status ${response.resume().statusCode}`)
+  async #fetch(path: string, options?: RequestInit): Promise<Response> {
+    const response = await fetch(
+      `http://127.0.0.1:${this.#fleet.nextPort()}/agents/${this.agent}${path}`,
+      options,
+    )
+    if (!response.ok) throw new Error(`status ${response.status}: ${await response.text()}`)
+    return response
   }
 
   async #repeat<T>(attempt: () => Promise<T>): Promise<T | undefined> {

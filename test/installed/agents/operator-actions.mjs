@@ -11,42 +11,43 @@ const { url } = await startScriptedModel(async function* ({ messages }) {
   if (question === 'slow') for (;;) yield await sleep(200, '')
 })
 Object.assign(process.env, { MODEL_URL: url, MODEL: 'scripted' })
-const { openAgents } = await import('./dist/agents.js')
-const { outputOf } = await import('./dist/turns.js')
+const { historyOf, openAgents } = await import('./dist/agents.js')
+const { openTurns } = await import('./dist/turns.js')
 const althing = await open('memory:', { compatibility: '0.7', logger: { log() {} } })
 const agents = openAgents(althing)
 await agents.host()
-const turns = althing.workflows.open('turn')
+const chat = openTurns(althing, agents)
 
-async function until(agent, isReady) {
-  for (;;) {
-    const history = await agents.call(agent, 'history')
-    if (isReady(history)) return history
-    await sleep(100)
-  }
+function ask(user, text) {
+  const body = JSON.stringify({
+    id: 'main',
+    message: { id: text, role: 'user', parts: [{ type: 'text', text }] },
+  })
+  return chat.handle(new Request('http://127.0.0.1/chat', { method: 'POST', body }), { user })
 }
 
-async function ended(agent, isReady) {
-  const history = await until(agent, isReady)
-  for await (const event of outputOf(althing, agent, '1').follow()) if (event.type === 'end') break
-  return history.map(({ answer, error }) => error ?? answer)
-}
+const turnOf = async (key) => (await althing.workflows.search({ name: 'turn', key })).transactions[0].id
+
+const textsOf = async (user) =>
+  (await historyOf(agents, user)).map(({ parts }) => parts.map(({ text = '' }) => text).join(''))
 
 async function stop(action) {
-  await agents.call(action, 'ask', { id: '1', question: 'slow' })
-  for await (const event of outputOf(althing, action, '1').follow())
-    if (event.type === 'chunk' && event.data.type === 'text-delta') break
-  await turns[action](`${action}/1`)
-  await agents.call(action, 'ask', { id: '2', question: 'hello' })
-  return await ended(action, ([first, second]) => first.error && second?.answer)
+  for await (const bytes of (await ask(action, 'slow')).body)
+    if (Buffer.from(bytes).includes('text-delta')) break
+  await chat.turns[action](await turnOf(action))
+  while ((await textsOf(action)).length < 2) await sleep(100)
+  await (await ask(action, 'hello')).text()
+  return await textsOf(action)
 }
 
 async function restart() {
-  await agents.call('ada', 'ask', { id: '1', question: 'broken' })
-  await until('ada', ([turn]) => turn.error)
+  await (await ask('ada', 'broken')).text()
+  const id = await turnOf('ada')
+  await chat.turns.result(id).catch(() => {})
   isFixed = true
-  await turns.restart('ada/1', { step: 'model' })
-  return await ended('ada', ([turn]) => turn.answer)
+  await chat.turns.restart(id, { step: 'model' })
+  await chat.turns.result(id)
+  return await textsOf('ada')
 }
 
 console.log(JSON.stringify(await Promise.all([stop('cancel'), stop('terminate'), restart()])))

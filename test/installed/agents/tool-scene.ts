@@ -78,11 +78,7 @@ export class ToolScene {
         .map((_, round) => this.#texts.get(`${client.agent} ${turn} model ${round}`))
         .join('')
       expect(client.answers[turn]).toBe(answer)
-      expect(await client.history()).toContainEqual({
-        id: `${turn}`,
-        question: `${client.agent} ${turn}`,
-        answer,
-      })
+      expect(await client.history()).toContain(answer)
     }
   }
 
@@ -96,7 +92,7 @@ export class ToolScene {
         const call = this.held.find(({ name }) => name.startsWith(prefix))
         const sentMs = performance.now()
         if (races) call?.release()
-        await client.post(turn, 'stop')
+        await client.stop()
         call?.release()
         return { client, prefix, races, sentMs, repliedMs: performance.now() }
       }),
@@ -107,7 +103,7 @@ export class ToolScene {
         const calls = this.#calls.filter(({ name }) => name.startsWith(prefix))
         // A racing call may have been on its way.
         expect(calls.filter(({ atMs }) => atMs > repliedMs).length).toBeLessThanOrEqual(Number(races))
-        if (!races) expect(client.answers[turn]).toMatch(/terminated$/)
+        if (!races) expect(client.answers[turn]).toMatch(/stopped$/)
         return calls.filter(({ key }) => key !== undefined).map(({ atMs }) => atMs - sentMs)
       })
       return {
@@ -140,7 +136,9 @@ export class ToolScene {
 
   async *#model({ model, messages }: ChatRequest): Script {
     const question = messages.findLast(({ role }) => role === 'user')?.content as string
-    const round = messages.filter(({ role }) => role === 'tool').length
+    const round = messages
+      .slice(messages.findLastIndex(({ role }) => role === 'user'))
+      .filter(({ role }) => role === 'tool').length
     const [name, text] = [`${question} model ${round}`, `call ${this.#calls.length}`]
     this.#texts.set(name, `${text}. `)
     const recorded = this.#record(name, model)

@@ -1,51 +1,48 @@
-// Each agent is an actor. It holds the conversation, and owns a workflow for each turn.
-import type { ActorContext, Althing, Ending } from 'althing'
-import { readAnswer } from 'althing/ai'
-import { openTurns, outputOf, type Turn } from './turns.ts'
+// Each agent is an actor that holds its conversation.
+import type { UIMessage } from 'ai'
+import type { ActorContext, Althing } from 'althing'
 
-type Outcome = Pick<Turn, 'answer' | 'error'>
+/** As JSON, by their place in the conversation. */
+const messagesOf = (self: ActorContext<object>) => self.map<string>('messages')
+const recentOf = async (self: ActorContext<object>) =>
+  (await messagesOf(self).entries({ reverse: true, limit: 40 })).reverse()
+const parse = (text: string) => JSON.parse(text) as UIMessage
 
 export function openAgents(althing: Althing) {
-  const turns = openTurns(althing, (agent, end): Promise<Turn[]> => agents.call(agent, 'history', end))
-
-  /** The last 50 turns, or the 20 before `end`. A turn asks for those when it starts, so they have ended. */
-  async function history(self: ActorContext<object>, end?: number): Promise<Turn[]> {
-    const start = end === undefined ? -50 : Math.max(0, end - 20)
-    const asked = await self.list<Turn>('turns').slice(start, end)
-    const answered = asked.map(async (turn) => {
-      const outcome = await self.map<Outcome>('outcomes').get(`${self.id}/${turn.id}`)
-      if (outcome) return { ...turn, ...outcome }
-      // The user may see a turn's end before `finish` is called.
-      const { text, error, hasEnded } = await readAnswer(outputOf(althing, self.id, turn.id))
-      return hasEnded || end !== undefined ? { ...turn, answer: text, error } : turn
-    })
-    return await Promise.all(answered)
-  }
-
-  const agents = althing.actors.open('agents', {
+  return althing.actors.open('agents', {
     state: {},
-    targets: [turns],
     methods: {
-      async ask(self, turn: Turn) {
-        const id = `${self.id}/${turn.id}`
-        if (await self.map('outcomes').get(id)) return
-        const input = { agent: self.id, position: await self.list('turns').length(), question: turn.question }
-        self.list('turns').push(turn)
-        self.startWorkflow(turns, input, { id, key: self.id, onEnd: 'finish' })
+      history: async (self) => (await recentOf(self)).map(([, text]) => text),
+
+      /** Adds a message, or replaces the one with its id. Returns the conversation up to it. */
+      async save(self, text: string) {
+        const [{ id, role }, last] = [parse(text), await recentOf(self)]
+        const next = String(Number(last.at(-1)?.[0] ?? 0) + 1).padStart(9, '0')
+        const [place] = last.find(([, each]) => parse(each).id === id) ?? [next]
+        messagesOf(self).set(place, text)
+        // A question that is edited or asked again replaces all that came after it.
+        for (const [each] of last) if (each > place && role === 'user') messagesOf(self).delete(each)
         self.timers.set('forget', { after: '30d' })
+        return [...last.filter(([each]) => each < place).map(([, each]) => each), text]
       },
 
-      // Called at every ending, also after an operator has cancelled or resumed the turn.
-      async finish(self, { id, state, result }: Ending<string>) {
-        const answer = result ?? (await readAnswer(outputOf(althing, id))).text
-        self.map<Outcome>('outcomes').set(id, { answer, error: state === 'completed' ? undefined : state })
-      },
-
-      history,
-      // Ends the turn and its sub-agents, even if their process has died. To undo their steps, use `cancel`.
-      stop: (self, id: string) => turns.terminate(`${self.id}/${id}`, { reason: 'the user stopped it' }),
       forget: (self) => self.destroy(),
     },
   })
-  return agents
+}
+
+export type Agents = ReturnType<typeof openAgents>
+
+export async function historyOf(agents: Agents, agent: string): Promise<UIMessage[]> {
+  return (await agents.call(agent, 'history')).map(parse)
+}
+
+/** With the same `key`, a repeated call saves nothing again. */
+export async function save(
+  agents: Agents,
+  agent: string,
+  message: UIMessage,
+  key: string,
+): Promise<UIMessage[]> {
+  return (await agents.call(agent, 'save', JSON.stringify(message), { key })).map(parse)
 }

@@ -8,8 +8,8 @@ import { createInterface } from 'node:readline'
 import { test, type TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import type { UIMessage } from 'ai'
 import { type ChatRequest, type Script, startScriptedModel } from './scripted-model.ts'
-import type { Turn } from './turns.ts'
 
 let limitedUntil: number | undefined
 
@@ -31,7 +31,7 @@ async function* script({ messages }: ChatRequest): Script {
 const toolCalls: unknown[] = []
 const toolServer = createServer((request, response) => {
   toolCalls.push(request.url)
-  response.end('x'.repeat(1_100_000))
+  response.end('done')
 })
 await once(toolServer.listen(0, '127.0.0.1').unref(), 'listening')
 const TOOLS_URL = `http://127.0.0.1:${(toolServer.address() as AddressInfo).port}`
@@ -57,48 +57,50 @@ await test('an agent', { timeout: 120_000 }, async (context) => {
   const url = await startService(context)
   const call = (path: string, method?: string, body?: string) =>
     fetch(`${url}/agents${path}`, { method, body })
-  const ask = (id: string, question: string) => call(`/ada/turns/${id}`, 'PUT', question)
-  const events = async (id: string) => await (await call(`/ada/turns/${id}`)).text()
-  const history = async () => (await (await call('/ada')).json()) as Turn[]
+  const send = (message: object) => call('/ada/chat', 'POST', JSON.stringify({ id: 'main', message }))
+  const ask = (id: string, text: string) => send({ id, role: 'user', parts: [{ type: 'text', text }] })
+  const answerTo = async (id: string, text: string) => await (await ask(id, text)).text()
+  const history = async () => (await (await call('/ada')).json()) as UIMessage[]
 
-  await context.test('streams each answer once, and remembers the conversation', async () => {
-    for (const id of ['1', '1', '2']) assert.equal((await ask(id, 'hello')).status, 202)
-    assert.match(await events('2'), /"delta":"4 messages"/)
+  await context.test('answers a repeated request once, and an edited question again', async () => {
+    for (const id of ['1', '1']) assert.match(await answerTo(id, 'hello'), /"delta":"2 messages"/)
+    assert.match(await answerTo('2', 'hello'), /"delta":"4 messages"/)
+    assert.match(await answerTo('1', 'edited'), /"delta":"2 messages"/)
     assert.equal((await history()).length, 2)
   })
 
-  await context.test('goes on after a stopped turn, and reports a failed one', async () => {
-    await ask('3', 'ramble')
-    await readUntil(await call('/ada/turns/3'), /text-delta/)
-    await ask('4', 'fail')
-    await call('/ada/turns/3/stop', 'POST')
-    assert.match(await events('4'), /"error":"failed"/)
-    await events('3')
-    assert.deepEqual(
-      (await history()).slice(2).map(({ error }) => error),
-      ['terminated', 'failed'],
-    )
+  await context.test('keeps the words of a stopped turn, and reports a failed one', async () => {
+    await readUntil(await ask('3', 'ramble'), /text-delta/)
+    await call('/ada/chat/main/stream', 'DELETE')
+    assert.match(JSON.stringify((await history()).at(-1)), /4 messages/)
+    assert.match(await answerTo('4', 'fail'), /"type":"error"/)
   })
 
-  await context.test('waits as long as a rate-limited model asks', async () => {
-    await ask('5', 'limited')
-    assert.match(await events('5'), /text-delta/)
+  await context.test('waits as long as a rate-limited model asks, and says so', async () => {
+    assert.match(await answerTo('5', 'limited'), /retrying: rate-limit[^]*text-delta/)
   })
 
   await context.test('sends a mail only after an approval', async () => {
-    for (const decision of ['deny', 'approve']) {
-      await ask(decision, 'mail')
-      const approval = await readUntil(await call(`/ada/turns/${decision}`), /"approvalId":"(.+?)"/)
+    for (const approved of [false, true]) {
+      await answerTo(`mail-${approved}`, 'mail')
+      const message = (await history()).at(-1) as UIMessage
+      const parts = message.parts.map((part) =>
+        'approval' in part
+          ? { ...part, state: 'approval-responded', approval: { ...part.approval, approved } }
+          : part,
+      )
       assert.deepEqual(toolCalls, [])
-      await fetch(`${url}/approvals/${approval}/${decision}`, { method: 'POST' })
-      assert.equal((await events(decision)).length > 1_100_000, decision === 'approve')
+      assert.match(
+        await (await send({ ...message, parts })).text(),
+        approved ? /"output":"done"/ : /output-denied/,
+      )
     }
     assert.deepEqual(toolCalls.splice(0), ['/sendMail'])
   })
 
   await context.test('has a sub-agent, which cannot send mail', async () => {
-    for (const task of ['search', 'mail']) await ask(task, `have ${task}`)
-    assert.match(await events('mail'), /"output":"2 messages4 messages"/)
+    for (const task of ['search', 'mail'])
+      assert.match(await answerTo(task, `have ${task}`), /"output":"4 messages"/)
     assert.deepEqual(toolCalls, ['/search'])
   })
 
@@ -106,6 +108,6 @@ await test('an agent', { timeout: 120_000 }, async (context) => {
     assert.deepEqual(await (await call('')).json(), ['ada'])
     await call('/ada', 'DELETE')
     assert.deepEqual(await history(), [])
-    assert.doesNotMatch(await events('2'), /messages/)
+    assert.equal((await call('/ada/chat/main/stream')).status, 204)
   })
 })

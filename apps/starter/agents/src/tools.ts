@@ -4,6 +4,8 @@ import type { StepContext } from 'althing'
 import { inWorkflow, stepOf } from 'althing/ai'
 import { z } from 'zod'
 
+const maxResultChars = 10_000
+
 export const search = tool({
   description: 'Searches the documents.',
   inputSchema: z.object({ query: z.string() }),
@@ -35,7 +37,7 @@ async function callService(name: string, input: object, { key, signal }: StepCon
   const headers = { 'content-type': 'application/json', 'idempotency-key': key }
   const body = JSON.stringify(input)
   const response = await fetch(`${TOOLS_URL}/${name}`, { method: 'POST', headers, body, signal })
-  if (response.ok) return await response.text()
-  // The response tells Althing whether to try again, and when.
+  if (response.ok) return (await response.text()).slice(0, maxResultChars)
+  // The model gets this error. With `attempts` in `toolSteps`, the response says whether to try again, and when.
   throw Object.assign(new Error(`${name} failed with status ${response.status}`), { response })
 }

@@ -1,28 +1,32 @@
 // A turn is a workflow. Each model call and tool call is a step, so a crash repeats only those that were running.
-import type { UIMessageChunk } from 'ai'
+import { convertToModelMessages, streamText, type UIMessage } from 'ai'
 import type { Althing, WorkflowContext } from 'althing'
-import { answer, type Exchange } from './model.ts'
-import { researchWith, search, sendMail } from './tools.ts'
+import { durable, openChat } from 'althing/ai'
+import { type Agents, save } from './agents.ts'
+import { model, rounds } from './model.ts'
+import { researchWith, search, sendMail, toolApproval } from './tools.ts'
 
-/** It has no `answer` while it is waiting or running. */
-export type Turn = Exchange & { id: string; error?: string }
-type Input = { agent: string; position: number; question: string }
-
-export const outputOf = (althing: Althing, ...run: string[]) =>
-  althing.bus.live<UIMessageChunk>(run.join('/'), { retention: '2h' })
-
-export function openTurns(althing: Althing, history: (agent: string, end: number) => Promise<Turn[]>) {
-  const output = (id: string) => outputOf(althing, id)
-  const worker = { concurrency: 1_000 }
+export function openTurns(althing: Althing, agents: Agents) {
   // A sub-agent has no live output: the user sees only its result.
-  const subAgent = (workflow: WorkflowContext, topic: string) =>
-    answer(workflow, [{ question: topic }], { search })
-  const researchers = althing.workflows.open('research', subAgent, worker)
+  const subAgent = async (workflow: WorkflowContext, prompt: string) =>
+    await streamText({ ...durable(workflow, { model, tools: { search } }), ...rounds, prompt }).text
+  const researchers = althing.workflows.open('research', subAgent, { concurrency: 1_000 })
 
-  async function takeTurn(workflow: WorkflowContext, { agent, position, question }: Input) {
-    const earlier = await workflow.step('history', () => history(agent, position))
-    const research = researchWith((topic) => workflow.child('research', researchers, topic))
-    return answer(workflow, [...earlier, { question }], { search, sendMail, research }, output(workflow.id))
-  }
-  return althing.workflows.open('turn', takeTurn, { ...worker, output, perKey: { concurrency: 1 } })
+  return openChat(althing, 'turn', {
+    async answer({ user, messages, durable, workflow }) {
+      const asked = messages.at(-1) as UIMessage
+      const conversation = await workflow.step('history', ({ key }) => save(agents, user, asked, key))
+      const research = researchWith((topic) => workflow.child('research', researchers, topic))
+      const result = streamText({
+        ...durable({ model, tools: { search, sendMail, research }, toolApproval }),
+        ...rounds,
+        // A stopped turn, or an approval that nobody answered, leaves a call without its result.
+        messages: await convertToModelMessages(conversation, { ignoreIncompleteToolCalls: true }),
+      })
+      return result.toUIMessageStream()
+    },
+    // Also after Stop, a failure, or an operator's action.
+    onEnd: ({ user, message, key }) => message.parts.length > 0 && save(agents, user, message, key),
+    onError: (_error, { state, kind }) => `${state}: ${kind}`,
+  })
 }

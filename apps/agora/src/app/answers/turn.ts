@@ -1,6 +1,7 @@
 // An agent's answer is a workflow. The AI SDK runs its own loop, and each model call and tool call is a step.
-import { hasToolCall, isStepCount, streamText, tool, type UIMessageChunk } from 'ai'
-import { durable } from 'althing/ai'
+import type { UIMessage, UIMessageChunk, UIMessageStreamWriter } from 'ai'
+import { createUIMessageStream, hasToolCall, isStepCount, streamText, tool } from 'ai'
+import { durableStream, type MakeDurable } from 'althing/ai'
 import { z } from 'zod'
 import { type LiveStream, reject, type WorkflowContext } from '../../althing.ts'
 import type { Agora } from '../agents/agora.ts'
@@ -17,6 +18,7 @@ export type TurnData = {
   posted: { readonly worker: string; readonly reply: Post }
 }
 export type TurnChunk = UIMessageChunk<unknown, TurnData>
+type TurnMessage = UIMessage<unknown, TurnData>
 
 export interface TurnParts extends ChosenModel {
   readonly agents: Agora
@@ -30,39 +32,47 @@ export interface TurnParts extends ChosenModel {
 const maxModelCalls = 5
 const maxFound = 5
 const maxWords = 4
+const limitsOfCalls = {
+  modelStep: { attempts: 4 },
+  toolSteps: { search: { attempts: 3 }, reply: { attempts: 3 } },
+}
 
 export async function takeTurn(
   workflow: WorkflowContext,
   question: Question,
   parts: TurnParts,
 ): Promise<Post> {
-  const { agents, model, workerId: worker } = parts
-  const live = parts.output(workflow.id)
-  const show = (name: string, chunk: TurnChunk) =>
-    workflow.step(name, (step) => live.produce(step, ({ write }) => write(chunk), { append: true }))
-
+  const { agents, model, isScripted, workerId: worker } = parts
   const { name, bio } = await workflow.step('profile', () => profileOf(question, parts))
-  await show('begin', {
-    type: 'data-begun',
-    data: { worker, model: model.modelId, isScripted: parts.isScripted },
-  })
+  let reply: Post | undefined
 
-  const result = streamText({
-    ...durable(workflow, { model, tools: toolsOf(question, parts) }, { live, modelStep: { attempts: 4 } }),
-    instructions: `You are ${name} on Agora, a social network. ${bio}
+  async function answer(durable: MakeDurable, writer: UIMessageStreamWriter<TurnMessage>): Promise<void> {
+    writer.write({ type: 'data-begun', data: { worker, model: model.modelId, isScripted } })
+    const result = streamText({
+      ...durable({ model, tools: toolsOf(question, parts) }, limitsOfCalls),
+      instructions: `You are ${name} on Agora, a social network. ${bio}
 Search for what others say about the guest's subject. Then call reply once, with at most three sentences.`,
-    prompt: question.text,
-    maxOutputTokens: 400,
-    stopWhen: [hasToolCall('reply'), isStepCount(maxModelCalls)],
-  })
-  const replied = (await result.toolResults).find(({ toolName }) => toolName === 'reply')
-  const text = await result.text
-  // Small models often answer in plain text instead.
-  const reply =
-    (replied?.output as Post | undefined) ??
-    (await workflow.step('reply', () => post(agents, question, text)))
-  await show('end', { type: 'data-posted', data: { worker, reply } })
-  return reply
+      prompt: question.text,
+      maxOutputTokens: 400,
+      stopWhen: [hasToolCall('reply'), isStepCount(maxModelCalls)],
+    })
+    for await (const chunk of result.toUIMessageStream<TurnMessage>()) {
+      writer.write(chunk)
+      if (chunk.type === 'error') return
+    }
+    const replied = (await result.toolResults).find(({ toolName }) => toolName === 'reply')
+    const text = await result.text
+    // Small models often answer in plain text instead.
+    reply =
+      (replied?.output as Post | undefined) ??
+      (await workflow.step('reply', () => post(agents, question, text)))
+    writer.write({ type: 'data-posted', data: { worker, reply } })
+  }
+
+  await durableStream(workflow, { live: parts.output(workflow.id) }, (durable) =>
+    createUIMessageStream<TurnMessage>({ execute: ({ writer }) => answer(durable, writer) }),
+  )
+  return reply as Post
 }
 
 /** A guest who asks too often, or mentions nobody, should hear so at once. */
