@@ -81,6 +81,21 @@ test.each([
   log.mockRestore()
 })
 
+test.each([
+  ['server', 20],
+  ['page', 3],
+])('a chat that moves to Althing changes few lines of its %s', (part, limit) => {
+  const [before = [], after = []] = ['before', 'after'].map((side) =>
+    readText(`docs/examples/ai-chat/${part}-${side}.ts`)
+      .split('\n')
+      .map((line) => line.trim()),
+  )
+  const added = after.filter(
+    (line) => !before.includes(line) || before.splice(before.indexOf(line), 1).length === 0,
+  )
+  expect(Math.max(added.length, before.length)).toBeLessThanOrEqual(limit)
+})
+
 test('the index names every page', () => {
   const index = readText('docs/README.md')
   expect(pages.filter((page) => !index.includes(`(${page.slice('docs/'.length)})`))).toEqual([])

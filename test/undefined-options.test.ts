@@ -17,7 +17,7 @@ import { streamText } from 'ai'
 import { AlthingSaver, durableGraph } from 'althing/langgraph'
 import { durable as durableRunner } from 'althing/openai-agents'
 import { AlthingError, open, openBlobs, shutdown, type WorkflowContext } from 'althing'
-import { durable } from 'althing/ai'
+import { durable, durableStream, openChat } from 'althing/ai'
 import { BloomFilter, CacheService, createHttpCache, createMemoryCache, ReplicatedCache } from 'althing/cache'
 import { Queue, QueueEvents, Worker } from 'althing/bullmq'
 import { testSaga } from 'althing/testing/sagas'
@@ -699,6 +699,16 @@ test('the AI SDK', async () => {
         .run(null),
     ).toBe('hi')
   }
+  const answer: Parameters<typeof durableStream>[2] = (durable) =>
+    streamText({ ...durable({ model }, none('CallLimits')), prompt: '?' }).toUIMessageStream()
+  const options = { ...none('DurableStreamOptions'), live: althing.bus.live<never>('answer') }
+  await althing.workflows.open('stream', (workflow) => durableStream(workflow, options, answer)).run(null)
+  const chat = openChat(althing, 'chat', { ...none('ChatOptions'), answer: ({ durable }) => answer(durable) })
+  const body = JSON.stringify({ id: '1', message: { id: '1', role: 'user', parts: [] } })
+  const request = new Request('http://127.0.0.1/chat', { method: 'POST', body })
+  expect(await (await chat.handle(request, { ...none('ChatRequestOptions'), user: 'ada' })).text()).toContain(
+    '"hi"',
+  )
 })
 
 test('LangGraph and the OpenAI Agents SDK', async () => {

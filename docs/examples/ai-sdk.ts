@@ -1,6 +1,6 @@
-import { isStepCount, type ModelMessage, streamText, tool, type UIMessageChunk } from 'ai'
+import { isStepCount, streamText, tool, type UIMessageChunk } from 'ai'
 import { open } from 'althing'
-import { durable, stepOf } from 'althing/ai'
+import { durable, durableStream, stepOf } from 'althing/ai'
 import { z } from 'zod'
 import { book, model, modelCalling, payBack, provider, sendMail } from './ai-sdk/stand-ins.ts'
 
@@ -22,6 +22,20 @@ const turns = althing.workflows.open('turn', async (workflow, prompt: string) =>
 console.log(await turns.run('Say hello to Ada')) // I have sent it.
 
 const output = (id: string) => althing.bus.live<UIMessageChunk>(`answer/${id}`)
+const answers = althing.workflows.open(
+  'answer',
+  (workflow, prompt: string) =>
+    durableStream(workflow, { live: output(workflow.id) }, (durable) =>
+      streamText({
+        ...durable({ model, tools: { mail } }),
+        prompt,
+        stopWhen: isStepCount(20),
+      }).toUIMessageStream(),
+    ),
+  { output },
+)
+console.log((await answers.run('Say hello to Ada')).parts.at(-1)?.type) // text
+
 const chats = althing.workflows.open(
   'chat',
   async (workflow, prompt: string) => {
@@ -59,34 +73,5 @@ await provider.lostReply
 await support.terminate(turn.id, { reason: 'the user stopped it' })
 console.log(await provider.booking) // order 7: receipt 1
 
-const memories = althing.actors.open('memories', {
-  state: {},
-  methods: {
-    recall: (self) => self.list<ModelMessage>('messages').slice(-40),
-    remember: (self, messages: ModelMessage[]) => self.list('messages').push(...messages),
-  },
-})
-await memories.host()
-
-const conversations = althing.workflows.open(
-  'conversation',
-  async (workflow, { user, text }: { user: string; text: string }) => {
-    const earlier = await workflow.step('recall', () => memories.call(user, 'recall'))
-    const question = { role: 'user', content: text } as const
-    const answer = await streamText({
-      ...durable(workflow, { model, tools: { mail } }),
-      messages: [...(earlier as ModelMessage[]), question],
-      stopWhen: isStepCount(20),
-    }).text
-    await workflow.step('remember', ({ key }) =>
-      memories.call(user, 'remember', [question, { role: 'assistant', content: answer }], { key }),
-    )
-    return answer
-  },
-  { perKey: { concurrency: 1 } },
-)
-await conversations.run({ user: 'grace', text: 'Say hello to Ada' }, { key: 'grace' })
-await conversations.run({ user: 'grace', text: 'And again' }, { key: 'grace' })
-console.log((await memories.call('grace', 'recall')).map(({ content }) => content))
 await althing.drain()
 await althing.close()

@@ -9,13 +9,14 @@ const tokens = { total: 1, noCache: 1, cacheRead: 0, cacheWrite: 0, text: 1, rea
 const usage = { inputTokens: tokens, outputTokens: tokens }
 
 /** Looks something up, asks before it pays, and then answers. `calls` gets each real call of the model or a tool. */
-async function agentOf(althing: Althing, durable: typeof Durable, calls: string[]) {
-  const { isStepCount, jsonSchema, simulateReadableStream, streamText, tool } = await import('ai')
+async function partsOf(calls: string[], isLimited = (_round: number) => false) {
+  const { jsonSchema, simulateReadableStream, tool } = await import('ai')
   const { MockLanguageModelV4 } = await import('ai/test')
   const model = new MockLanguageModelV4({
     async doStream({ prompt }) {
       const round = prompt.filter(({ role }) => role === 'assistant').length
       const toolName = ['look', 'pay'][round]
+      if (isLimited(round)) throw Object.assign(new Error('slow down'), { status: 429 })
       calls.push(`model ${round}`)
       const finishReason = { unified: toolName ? 'tool-calls' : 'stop', raw: undefined } as const
       const chunks = [
@@ -30,7 +31,12 @@ async function agentOf(althing: Althing, durable: typeof Durable, calls: string[
   })
   const toolOf = (name: string) =>
     tool({ inputSchema: jsonSchema({ type: 'object' }), execute: async () => calls.push(name) })
-  const tools = { look: toolOf('look'), pay: toolOf('pay') }
+  return { model, tools: { look: toolOf('look'), pay: toolOf('pay') } }
+}
+
+async function agentOf(althing: Althing, durable: typeof Durable, calls: string[]) {
+  const { isStepCount, streamText } = await import('ai')
+  const { model, tools } = await partsOf(calls)
   return althing.workflows.open(
     'open-turn',
     async (workflow) => {
@@ -70,5 +76,58 @@ export const openTurn: Scenario<string> = {
     assert.equal(await althing.workflows.resolveToken(token, true), 'accepted')
     assert.equal(await turns.result('1'), 'größe 2')
     assert.deepEqual(calls, ['pay', 'model 2'])
+  },
+}
+
+/** Its second model call is rate-limited while `isLimited`. */
+async function chatOf(
+  althing: Althing,
+  ai: typeof import('althing/ai'),
+  calls: string[],
+  isLimited: boolean,
+) {
+  const { convertToModelMessages, isStepCount, streamText } = await import('ai')
+  const { model, tools } = await partsOf(calls, (round) => isLimited && round === 1)
+  return ai.openChat(althing, 'open-chat', {
+    answer: async ({ messages, durable }) =>
+      streamText({
+        ...durable(
+          { model, tools, onStepEnd: () => void calls.push('onStepEnd') },
+          { modelStep: { backoff: { first: '300d', max: '300d' } } },
+        ),
+        messages: await convertToModelMessages(messages),
+        stopWhen: isStepCount(5),
+      }).toUIMessageStream(),
+    onEnd: ({ message }) =>
+      void calls.push(message.parts.map((part) => (part.type === 'text' ? part.text : '')).join('')),
+    keepFor: '180d',
+  })
+}
+
+/** A turn of `openChat` that waits for the retry of its second model call. The notes are its id. */
+export const openChatTurn: Scenario<string> = {
+  since: '0.7.0',
+  async begin(recorder, release) {
+    const althing = withSetting(recorder, release, '0.7')
+    const chat = await chatOf(althing, await release.loadAi(), [], true)
+    const body = JSON.stringify({
+      id: 'chat',
+      message: { id: '1', role: 'user', parts: [{ type: 'text', text: 'Pay it' }] },
+    })
+    const response = await chat.handle(new Request('http://127.0.0.1/chat', { method: 'POST', body }), {
+      user: 'größe',
+    })
+    for await (const bytes of response.body ?? []) if (Buffer.from(bytes).includes('data-retry')) break
+    return await eventually('the failure is stored', async () => {
+      const [turn] = (await althing.workflows.search({ name: 'open-chat' })).transactions
+      return turn?.steps.some(({ state }) => state === 'retrying') === true ? turn.id : undefined
+    })
+  },
+  async resume(althing, id) {
+    const calls: string[] = []
+    const chat = await chatOf(althing, await import('althing/ai'), calls, false)
+    await chat.turns.retry(id)
+    await chat.turns.result(id)
+    assert.deepEqual(calls, ['model 1', 'pay', 'onStepEnd', 'model 2', 'onStepEnd', 'größe 0größe 1größe 2'])
   },
 }

@@ -1,5 +1,5 @@
 import { diariesIn, dueTimer } from './actors.ts'
-import { openTurn } from './agent-turns.ts'
+import { openChatTurn, openTurn } from './agent-turns.ts'
 import { keptDates } from './dates.ts'
 import { deployedGuard } from './deploys.ts'
 import { erasure } from './erasure.ts'
@@ -49,6 +49,7 @@ export const scenarios: Scenarios = {
   longRuns,
   openGraph,
   openTurn,
+  openChatTurn,
   ownedWork,
   scheduledStarts,
   overduePeriods,
