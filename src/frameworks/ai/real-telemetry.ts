@@ -3,6 +3,7 @@
 import type { Telemetry, TelemetryOptions } from 'ai'
 import type { FunctionPass } from '../../blocks/workflows/engine/function-pass.ts'
 import { activeTrace, inTrace } from '../agents/active-trace.ts'
+import type { Generated, Part, StoredReply } from './model-reply.ts'
 
 interface Event {
   readonly callId: string
@@ -13,6 +14,7 @@ interface Event {
 interface Span {
   readonly event: Event
   isOpen?: boolean
+  reply?: StoredReply
   /** Of a tool's last attempt, if the SDK has not reported it. */
   failure?: { readonly error: unknown } | undefined
 }
@@ -66,11 +68,17 @@ export class RealTelemetry implements Telemetry {
   /** Call it once for each call of the model, in the SDK's order. A failed attempt ends all spans of its call. */
   nextModelCall(): Report {
     const callId = this.#modelCalls.shift() ?? ''
-    return (attempt) =>
-      this.#run(callId, 'model', attempt).catch(async (error: unknown) => {
+    return async (attempt) => {
+      const span = this.#calls.get(callId)?.get('model')
+      try {
+        const result = await this.#run(callId, 'model', attempt)
+        if (span !== undefined) span.reply = result as StoredReply
+        return result
+      } catch (error) {
         await this.#interrupt(callId, 'onError', { error })
         throw error
-      })
+      }
+    }
   }
 
   toolCall(toolCallId: string): Report {
@@ -132,6 +140,10 @@ export class RealTelemetry implements Telemetry {
   }
 
   async #pause(callId: string): Promise<void> {
+    // The SDK may wait for an approval rule's step before it reads the end of a reply, which a replay does not report.
+    const { event, reply, isOpen } = this.#calls.get(callId)?.get('model') ?? {}
+    if (reply !== undefined && isOpen === true)
+      void this.#tell('onLanguageModelCallEnd', { ...event, ...endOf(reply) })
     for (const span of this.#calls.get(callId)?.values() ?? []) void this.#endFailed(span)
     await this.#interrupt(callId, 'onAbort', { steps: [], reason: paused })
   }
@@ -149,4 +161,24 @@ export class RealTelemetry implements Telemetry {
     const tell = async (integration: Telemetry) => await integration[hook]?.(event as never)
     await Promise.allSettled(this.#integrations.map(tell))
   }
+}
+
+function endOf({ reply }: StoredReply): object {
+  const end = Array.isArray(reply) ? (reply as Part[]).find(({ type }) => type === 'finish') : reply
+  const {
+    usage: { inputTokens: input, outputTokens: output },
+    finishReason,
+  } = end as Generated
+  const usage = {
+    inputTokens: input.total,
+    inputTokenDetails: {
+      noCacheTokens: input.noCache,
+      cacheReadTokens: input.cacheRead,
+      cacheWriteTokens: input.cacheWrite,
+    },
+    outputTokens: output.total,
+    outputTokenDetails: { textTokens: output.text, reasoningTokens: output.reasoning },
+    totalTokens: (input.total ?? 0) + (output.total ?? 0),
+  }
+  return { usage, finishReason: finishReason.unified, content: [], performance: {} }
 }
