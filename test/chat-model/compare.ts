@@ -43,11 +43,21 @@ function compare(seen: Observed, alone: Observed, fault: Fault | undefined): voi
   // A crash repeats the work that was not stored yet.
   const counted = (list: string[], mayRepeat = fault?.kind === 'crash') =>
     (mayRepeat ? [...new Set(list)] : [...list]).sort()
+  // A page stops reading at an error, so it may or may not have the title. With the server's id, it has an empty answer.
+  const hasError = alone.pages.some(({ error }) => error !== undefined)
+  const comparable = (messages: UIMessage[]) =>
+    messages
+      .map((message) => ({
+        ...message,
+        parts: message.parts.filter(({ type }) => !hasError || type !== 'data-title'),
+      }))
+      .map(normal)
+      .filter(({ parts }) => !hasError || parts.length > 0)
   const pagesOf = ({ pages }: Observed) =>
     pages.map(({ messages, error, saved }) => ({
-      messages: messages.map(normal),
+      messages: comparable(messages),
       error,
-      saved: saved.map(normal),
+      saved: comparable(saved),
     }))
   assert.deepEqual(pagesOf(seen), pagesOf(alone))
   // Wherever the SDK saves what its page shows, the ids must agree too.
@@ -106,7 +116,7 @@ function normalPrompt(prompt: string): string {
 }
 
 /** Without the ids that the SDK draws at random. Parallel work writes its data parts in any order. */
-function normal({ id: _, parts, ...message }: UIMessage): unknown {
+function normal({ role, metadata, parts }: UIMessage) {
   // The protocol cannot take back the start of a step whose attempts have all failed.
   const last = parts.findLastIndex(({ type }) => !type.startsWith('data-'))
   const texts = parts
@@ -123,5 +133,5 @@ function normal({ id: _, parts, ...message }: UIMessage): unknown {
   const [data, others] = [true, false].map((isData) =>
     texts.filter((text) => text.startsWith('{"type":"data-') === isData),
   ) as [string[], string[]]
-  return { ...message, parts: [...others, ...data.sort()].map((text) => JSON.parse(text) as unknown) }
+  return { role, metadata, parts: [...others, ...data.sort()].map((text) => JSON.parse(text) as unknown) }
 }
