@@ -17,7 +17,6 @@ export const declaredData: Readonly<Record<DataOwner | keyof Declared<'services'
       { prefix: '/althing/doctor/', lifetime: 'process' },
       { prefix: '/althing/etcd/', lifetime: 'expiring', isRenewable: true },
       { prefix: '/althing/fencing/', lifetime: 'durable' },
-      { prefix: '/althing/langgraph/', lifetime: 'durable' },
       { prefix: '/althing/zookeeper/', lifetime: 'process' },
       { prefix: blobsPrefix, lifetime: 'local' },
       { prefix: '\u0001althing/migration', lifetime: 'local' },
