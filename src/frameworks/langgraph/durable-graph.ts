@@ -6,6 +6,7 @@ import type { Budget } from '../../blocks/resilience/budgets/budget.ts'
 import type { Workflow } from '../../blocks/workflows/api/workflow.ts'
 import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
 import type { WorkflowOptions } from '../../blocks/workflows/engine/workflow-options.ts'
+import type { Duration } from '../../core/base/duration.ts'
 import { checkedName } from '../../core/block/names.ts'
 import { ifError, invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
@@ -26,8 +27,11 @@ export type Graph = InvokableTool & Record<'stream', unknown> & { readonly check
 type InputOf<Of extends Graph> = Parameters<Of['invoke']>[0]
 type ConfigOf<Of extends Graph> = Parameters<Of['invoke']>[1]
 
-/** Options for {@link durableGraph}: those of its workflow. `stepTimeout` limits an attempt, and defaults to `'1d'`. */
-export interface DurableGraphOptions extends Omit<WorkflowOptions, 'perKey' | 'output' | 'childTimeout'> {
+/** Options for {@link durableGraph}: those of its workflow. */
+export interface DurableGraphOptions
+  extends Omit<WorkflowOptions, 'perKey' | 'output' | 'childTimeout' | 'stepTimeout'> {
+  /** The time limit for each attempt at the whole graph. Default `'1d'`. */
+  readonly stepTimeout?: Duration
   /** Pass false in a process that only starts and reads runs, such as a serverless function. Default true. */
   readonly worker?: boolean
   /** Each call of a chat model waits for its share of this budget. Default: none. */
@@ -123,12 +127,12 @@ class GraphRuns {
     this.#althing = althing
     this.#threads = threads
     const output = (this.output = (id) => althing.bus.live(`${name}/${id}`))
-    const { worker = true, budget, ...rest } = options
+    const { worker = true, stepTimeout = '1d', budget, ...rest } = options
     const run = (workflow: WorkflowContext, request: Request) =>
       runGraph({ graph, threads, budget, runs: this.runs, live: output(workflow.id) }, workflow, request)
     const settings = {
       ...rest,
-      stepTimeout: rest.stepTimeout ?? '1d',
+      stepTimeout,
       perKey: { concurrency: 1 },
       output,
     } as const
