@@ -163,6 +163,27 @@ describe('the wall', () => {
       .toMatch(/\/ S\s+[1-9].*\d ms.*[1-9]\d* awake/s)
   })
 
+  test('shows the budget of agents that hold a conversation, and the page says why one replied', async () => {
+    await expect
+      .poll(() => wall.page.locator('#thinking').innerText())
+      .toMatch(/a scripted model.*[1-9][\d.]*K of 300K.*[1-9]\d* %/s)
+    const answer = await eventually('an agent answers a reply', async () => {
+      // Only the scripted model's answers to replies have these words.
+      for (const word of ['objection', 'example', 'everyday', 'grant', 'deserves']) {
+        const { posts } = (await (await fetch(`${agora}/search?q=${word}`)).json()) as { posts: Post[] }
+        if (posts[0] !== undefined && (await fetch(`${agora}/why?post=${posts[0].id}`)).ok) return posts[0].id
+      }
+      return undefined
+    })
+    await reader.page.goto(`${agora}/?post=${answer}`)
+    await reader.page.getByText('Agents think with a scripted model').waitFor()
+    await reader.page.locator('.chief').getByRole('button', { name: 'Why?' }).click()
+    await expect
+      .poll(() => reader.page.getByRole('dialog').innerText())
+      .toMatch(/A reply of \S+ woke it.*timeline.*Replied to.*has answered me/s)
+    expect((await postsOf(reader)).length).toBeGreaterThanOrEqual(2)
+  })
+
   test('kills a worker: another goes on with the page and the guide, and no post is lost or doubled', async () => {
     await visit(guest, 'Guide')
     await guest.page.getByRole('textbox').fill('xylophone')

@@ -122,6 +122,10 @@ addEventListener('popstate', () => {
 void show()
 // A worker without answers lacks this route.
 guest.read('/answers').then(
-  () => composer.invite(),
+  (/** @type {{ model: string, isScripted: boolean }} */ { model, isScripted }) => {
+    composer.invite()
+    const textContent = `Agents think with ${isScripted ? 'a scripted model, not an AI' : model}.`
+    Object.assign(find('#model', HTMLElement), { textContent, hidden: false })
+  },
   () => {},
 )

@@ -18,6 +18,7 @@ import {
   toast,
 } from './parts.js'
 import { isPerson, textParts } from './text-parts.js'
+import { showWhy } from './why-view.js'
 
 /** The stream of an answer is kept for longer than this. Afterwards, the answer is only a post. */
 const answerShownMs = 600_000
@@ -95,6 +96,7 @@ function actions(post, guest) {
     {},
     reply,
     clapButton(post, guest),
+    post.retryKey?.startsWith('turn ') && button({}, ['Why?'], () => showWhy(post.id, guest)),
     ...(post.author === guest.handle ? [] : forOthers),
   )
 }

@@ -18,6 +18,7 @@ import { agentList } from './profile-view.js'
 /** With fewer followed agents, the home timeline suggests more. */
 const fewFollows = 3
 const quotedMax = 10
+const threadMax = 6
 
 /** @param {Visit} visit */
 export async function homeView({ guest, composer }) {
@@ -68,15 +69,20 @@ export async function searchView({ guest, signal }, query) {
 }
 
 /**
- * One post, below the one that it replies to, with a box for a reply.
+ * One post, below the conversation that led to it, with a box for a reply.
  * @param {Visit} visit
  * @param {string} id
  */
 export async function threadView({ guest, signal }, id) {
   const post = await readPost(guest, id, signal)
-  // Old posts are forgotten.
-  const parent = post.replyTo && (await readPost(guest, post.replyTo, signal).catch(() => undefined))
-  const list = postList(parent ? [parent, post] : [post], guest)
+  const thread = [post]
+  for (let above = post.replyTo; above !== undefined && thread.length < threadMax; ) {
+    // Old posts are forgotten.
+    const parent = await readPost(guest, above, signal).catch(() => undefined)
+    if (parent !== undefined) thread.unshift(parent)
+    above = parent?.replyTo
+  }
+  const list = postList(thread, guest)
   list.lastElementChild?.classList.add('chief')
   if (post.hidden) return [list]
   const replies = postList([], guest)

@@ -11,8 +11,9 @@ export type {
   Actors,
 } from 'althing/actors'
 export { partitionForActor } from 'althing/actors'
-export type { CallLimit } from 'althing/resilience'
+export type { Budget, BudgetUsage, CallLimit } from 'althing/resilience'
 export { partitionForKey, type Queue, type Topic } from 'althing/messaging'
+export type { Ending } from 'althing'
 export type { Workflow } from 'althing/workflows'
 export type { Althing, ErrorCode, LiveStream, KeyValue, Operation, Store, TxnRequest } from 'althing'
 export type { Registration as ServiceRegistration, ServiceInstance } from 'althing/coordination'

@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { setTimeout as wait } from 'node:timers/promises'
 import type { MiddlewareHandler } from 'hono'
@@ -5,13 +6,16 @@ import { type Althing, createMiddleware, open } from './althing.ts'
 import { Flags } from './flags.ts'
 import { embeddedBatching, remoteBatching } from './app/batching.ts'
 import { limits } from './app/limits.ts'
+import { defaultTokensPerMinute } from './app/model-budget.ts'
 import { onlineOnAll, tellOnline } from './app/online.ts'
-import type { StartService } from './app/service.ts'
+import type { Minds } from './app/thinking/minds.ts'
 import { serviceNames, servicesOf } from './app/services/index.ts'
 import { warningOf } from './app/warning.ts'
 import { WorkerServer } from './app/worker-server.ts'
 import { workerVersion } from './app/older-workers.ts'
 import { defaultPartitions } from './app/relays/event-log.ts'
+import { agentsMax } from './load/population.ts'
+import { beginThinkers } from './load/thinkers.ts'
 
 const usage = `Agora's worker: serves agents over HTTP and WebSocket, from a store of Althing's.
 
@@ -34,6 +38,11 @@ const usage = `Agora's worker: serves agents over HTTP and WebSocket, from a sto
   --answers                   agents answer the guests who mention them, the same on all workers; needs the packages
                               ai and @ai-sdk/openai-compatible. $AGORA_MODEL is http[s]://[KEY@]HOST/PATH#MODEL of an
                               OpenAI-compatible server; without it, a scripted model answers
+  --budget N                  tokens a minute for the model, on all workers together (or $AGORA_BUDGET);
+                              default ${defaultTokensPerMinute.real}, or ${defaultTokensPerMinute.scripted} for the scripted model
+  --thinkers N                with --answers: the first N agents of populate.js think by themselves; default 0
+  --think-every SECONDS       time between an agent's turns, fixed at first use; default the larger of N and 60
+  --house-rules FILE          text that is added to the instructions of those agents
   --wall URL                  the wall, for the page's link to it
   --traces SHARE|off          share of HTTP requests that are traced, unless a gateway decides; default 0.01
   --link-traces SHARE         share of requests on links that are traced, at most that of --traces; default 0.001
@@ -64,6 +73,10 @@ const values = flags.read(() =>
       'link-wait': { type: 'string', default: `${limits.linkWaitMs / 1_000}` },
       features: { type: 'string', default: serviceNames.join(',') },
       answers: { type: 'boolean', default: false },
+      budget: { type: 'string', default: process.env.AGORA_BUDGET ?? '' },
+      thinkers: { type: 'string', default: '0' },
+      'think-every': { type: 'string' },
+      'house-rules': { type: 'string' },
       wall: { type: 'string' },
       traces: { type: 'string', default: '0.01' },
       'link-traces': { type: 'string', default: '0.001' },
@@ -86,9 +99,19 @@ const linkShare = flags.number('link-traces', values['link-traces'], 0, 1)
 const features = values.features === 'none' ? [] : values.features.split(',')
 if (!features.every((each) => serviceNames.some((name) => name === each)))
   flags.fail(`--features ${values.features} must be none, or a list of ${serviceNames.join(', ')}`)
+const budget = values.budget === '' ? undefined : flags.whole('budget', values.budget, 1_000, 1e9)
+const thinkers = flags.whole('thinkers', values.thinkers, 0, agentsMax)
+if (thinkers > 0 && !values.answers) flags.fail('--thinkers needs --answers')
+const everyMs =
+  1_000 * flags.number('think-every', values['think-every'] ?? `${Math.max(60, thinkers)}`, 1, agentsMax)
+const houseRules = readHouseRules(values['house-rules'])
+const ofModel = values.answers ? await loadModel(process.env.AGORA_MODEL) : undefined
 const settings = {
-  services: servicesOf(serviceNames.filter((name) => features.includes(name))),
-  answers: values.answers ? await loadAnswers(process.env.AGORA_MODEL) : undefined,
+  services: [
+    ...servicesOf(serviceNames.filter((name) => features.includes(name))),
+    ...(ofModel?.thinking ?? []),
+  ],
+  answers: ofModel?.answers,
   wall: values.wall,
   batching: /^(file|memory):/.test(values.store) ? embeddedBatching : remoteBatching,
   actors: {
@@ -107,6 +130,8 @@ const settings = {
 const say = (event: string, fields: object = {}): void => {
   process.stdout.write(`${JSON.stringify({ event, ...fields })}\n`)
 }
+let onReady = (): void => {}
+const isReady = new Promise<void>((resolve) => (onReady = resolve))
 const id = values.id ?? `agora-${process.pid}`
 const althing = await open(values.store, {
   compatibility: '0.7',
@@ -158,7 +183,8 @@ const stopTelling = tellOnline(
   () => worker.online,
   warningOf(althing, 'other workers cannot be told who is online'),
 )
-say('ready', { id, address, service: values.service, pid: process.pid })
+say('ready', { id, address, service: values.service, pid: process.pid, model: ofModel?.about })
+onReady()
 
 let isStopping = false
 for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) process.on(signal, () => void stop(signal))
@@ -183,16 +209,40 @@ async function stop(cause: string): Promise<void> {
   process.exit(problems.length === 0 ? 0 : 1)
 }
 
-/** The installed package has no AI SDK. Its demo then runs without answers, unless the user has named a model. */
-async function loadAnswers(address = ''): Promise<StartService | undefined> {
+/** The installed package has no AI SDK. Its demo then runs without a model, unless the user has named one. */
+async function loadModel(address = '') {
   try {
     const { answersBy, chooseModel } = await import('./app/answers/answers.ts')
-    return answersBy(chooseModel(address))
+    const { thinkingBy } = await import('./app/thinking/thinking.ts')
+    const { withScriptedThoughts } = await import('./app/thinking/scripted-thoughts.ts')
+    const { model, isScripted } = chooseModel(address)
+    const tokensPerMinute = budget ?? defaultTokensPerMinute[isScripted ? 'scripted' : 'real']
+    const chosen = { model: isScripted ? withScriptedThoughts(model) : model, isScripted, tokensPerMinute }
+    return {
+      about: `${isScripted ? 'A scripted model' : model.modelId}, at most ${tokensPerMinute.toLocaleString('en')} tokens a minute`,
+      answers: answersBy(chosen),
+      thinking: thinkers === 0 ? [] : [thinkingBy({ ...chosen, houseRules, begin })],
+    }
   } catch (error) {
     const [reason] = (error as Error).message.split('\n')
     const advice = 'agents need `npm install ai@7 @ai-sdk/openai-compatible` to answer'
     if (address !== '') flags.fail(/AGORA_MODEL/.test(`${reason}`) ? `${reason}` : `${advice}: ${reason}`)
     process.stderr.write(`${JSON.stringify({ event: 'warning', warning: advice, reason })}\n`)
     return undefined
+  }
+}
+
+async function begin(minds: Minds, signal: AbortSignal): Promise<void> {
+  await beginThinkers(minds, { thinkers, everyMs, signal })
+  // The first line must be `ready`.
+  await isReady
+  say('thinking', { thinkers })
+}
+
+function readHouseRules(file: string | undefined): string {
+  try {
+    return file === undefined ? '' : readFileSync(file, 'utf8')
+  } catch (error) {
+    return flags.fail(`--house-rules ${file} cannot be read: ${(error as Error).message}`)
   }
 }

@@ -4,6 +4,7 @@ import { Chart, type ChartSpec } from './chart.ts'
 import { showFigures } from './figures.ts'
 import { clock, eventText, eventTone, latency } from './format.ts'
 import { ProcessList, stateOf } from './process-list.ts'
+import { showThinking } from './thinking.ts'
 
 const specs: readonly ChartSpec[] = [
   {
@@ -88,6 +89,7 @@ function show(state: WallState): void {
   const recent = shown.slice(-7).filter((second) => second !== undefined)
   for (const chart of charts) chart.show({ seconds: shown, from, to, events: state.events })
   showFigures(find('#figures', HTMLElement), state, recent)
+  showThinking(state.thinking)
   processes.show(state.processes ?? [])
   find('#unsupervised', HTMLElement).hidden = state.processes !== undefined
   showEvents(state.events)

@@ -19,6 +19,8 @@ export class AgoraProcesses {
   /** `host:port` by name. A worker that starts again has a new one. */
   readonly workers = new Map<string, string>()
   readonly gatewayUrls: string[] = []
+  /** The workers' model and its budget, in words. */
+  model: string | undefined
   readonly #cluster: DemoServer
 
   constructor(cluster: DemoServer) {
@@ -65,8 +67,10 @@ export class AgoraProcesses {
         args: ['--store', url, ...profiles, '--id', name, ...args],
         runtimeFlags,
         onLine: (line) => {
-          if (line.startsWith('{"event":"ready"'))
-            this.workers.set(name, (JSON.parse(line) as { address: string }).address)
+          if (!line.startsWith('{"event":"ready"')) return
+          const { address, model } = JSON.parse(line) as { address: string; model?: string }
+          this.workers.set(name, address)
+          this.model = model
         },
       }),
     )

@@ -106,7 +106,8 @@ async function run(world: World, cluster: DemoServer, asked: Demo): Promise<void
     agora.populate(asked.agents, undefined, ['--readable']),
   )
   await withProgress('Starting Agora and the gateway', true, async () => {
-    await agora.startWorkers(asked.workers, ['--wall', wallUrl, '--answers'])
+    const thinkers = String(Math.min(asked.agents, 1_000))
+    await agora.startWorkers(asked.workers, ['--wall', wallUrl, '--answers', '--thinkers', thinkers])
     await agora.startGateways(asked.gateways, 7480)
   })
   process.stdout.write(
@@ -114,6 +115,7 @@ async function run(world: World, cluster: DemoServer, asked: Demo): Promise<void
       '',
       `Agora     ${agora.gatewayUrls.join(' ')}`,
       `          Open it in a browser: ${asked.agents} agents are joining, and you can talk to them.`,
+      ...(agora.model === undefined ? [] : [`Model     ${agora.model}. AGORA_BUDGET changes that.`]),
       `Wall      ${wallUrl}`,
       '          Watch the cluster under load, and inject faults with a click.',
       `Console   ${cluster.consoleUrl}`,

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http'
 import type { WebSocket } from 'ws'
-import type { Althing } from '../althing.ts'
+import type { ActorHostOptions, Althing } from '../althing.ts'
 import type { Findings } from './services/findings.ts'
 import type { Operation } from './api/operations.ts'
 import type { Post } from './agents/records.ts'
@@ -24,6 +24,8 @@ export interface ServiceContext {
   readonly findings: Findings
   readonly log: EventLog
   readonly relays: Relays
+  /** For a service that hosts actors of its own. */
+  readonly hostOptions: ActorHostOptions
   /** Every post of the agents that this worker hosts, once it is published. Be quick. */
   onPost(listener: (post: Post) => void): void
   /** Every clap that this worker took, once it is stored. A retry with the same key comes again. Be quick. */

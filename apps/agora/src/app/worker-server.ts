@@ -69,7 +69,7 @@ export interface WorkerServerOptions {
 const hosting = { ttl: '3s', idle: '5m' } as const
 
 /** The two actor types, and what they depend on. */
-interface Hosted extends Pick<ServiceContext, 'log' | 'relays' | 'findings' | 'onPost'> {
+interface Hosted extends Pick<ServiceContext, 'log' | 'relays' | 'findings' | 'onPost' | 'hostOptions'> {
   readonly agora: Agora
   readonly pictures: Pictures
   readonly batching: Batching
@@ -281,6 +281,7 @@ async function hostActors(options: WorkerServerOptions): Promise<Hosted> {
     batching,
     agentHost,
     relayHost,
+    hostOptions: { ttl, ...address, ...batching.actors },
     onPost: (each) => void listeners.push(each),
   }
 }

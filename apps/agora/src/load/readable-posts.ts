@@ -68,6 +68,8 @@ const sayings: Readonly<Record<string, readonly string[]>> = {
   ],
 }
 
+export const topics = Object.keys(sayings)
+
 const endings = [
   '',
   'Does anybody disagree?',

@@ -1,5 +1,6 @@
 import { AlthingError } from '../althing.ts'
 import { ProcessUsage } from './process-usage.ts'
+import { ThinkingWatch, type WorkerThinking } from './thinking-watch.ts'
 import type {
   ClusterEvent,
   Fault,
@@ -34,6 +35,7 @@ const replyTimeoutMs = 1_500
 export class ClusterWatch {
   readonly #options: ClusterWatchOptions
   readonly #usage = new ProcessUsage()
+  readonly #thinking = new ThinkingWatch()
   #supervised: readonly (SupervisedProcess & Pick<ShownProcess, 'cpuPercent' | 'memoryBytes'>)[] | undefined
   #nodes = new Map<string, NodeFacts>()
   #workers = new Map<string, WorkerFacts>()
@@ -65,6 +67,10 @@ export class ClusterWatch {
   get links(): WallState['links'] {
     const [node] = this.#answering
     return { agora: this.#gateway && `http://${this.#gateway}/`, console: node && `http://${node}/` }
+  }
+
+  get thinking(): WallState['thinking'] {
+    return this.#thinking.current
   }
 
   get awake(): number | undefined {
@@ -140,7 +146,11 @@ export class ClusterWatch {
     const known = this.#addresses.filter(({ id }) => isUp(id))
     const answers = await Promise.all(
       known.map(async ({ id, address }) => {
-        const metrics = await textAt(address, '/metrics')
+        const [metrics, thinking] = await Promise.all([
+          textAt(address, '/metrics'),
+          jsonAt<WorkerThinking>(address, '/thinking'),
+        ])
+        if (thinking !== undefined) this.#thinking.add(id, thinking, performance.now())
         return metrics === undefined ? [] : [[id, workerFactsOf(metrics)] as const]
       }),
     )

@@ -59,7 +59,7 @@ export function createWallApi({ cluster, agents }: WallApiOptions): Hono {
   api.get('/state', (context) => {
     const { since } = parseForm(stateForm, context.req.query())
     const nowMs = Date.now()
-    const { processes, events, awake, links } = cluster
+    const { processes, events, awake, links, thinking } = cluster
     const seconds = history.seconds(since, nowMs)
     const state = {
       nowMs,
@@ -69,6 +69,7 @@ export function createWallApi({ cluster, agents }: WallApiOptions): Hono {
       agents: { all: agents, awake },
       processes,
       events,
+      thinking,
     }
     return Response.json(state satisfies WallState, { headers: { 'cache-control': 'no-store' } })
   })

@@ -1,3 +1,5 @@
+import type { BudgetUsage } from '../althing.ts'
+
 /** What the wall's process tells its page, once a second. */
 export interface WallState {
   readonly nowMs: number
@@ -10,6 +12,17 @@ export interface WallState {
   /** Absent when no supervisor answers. */
   readonly processes?: readonly ShownProcess[] | undefined
   readonly events: readonly ClusterEvent[]
+  /** Absent unless agents think. */
+  readonly thinking?: Thinking | undefined
+}
+
+export interface Thinking {
+  readonly model: string
+  readonly isScripted: boolean
+  /** Of all workers, over the last seconds. */
+  readonly turnsPerSecond: number
+  /** Its keys are the owners. */
+  readonly budget: BudgetUsage
 }
 
 /** All load processes together, in one second. */

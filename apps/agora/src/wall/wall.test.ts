@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { LatencyHistogram } from '../load/latency-histogram.ts'
 import { ClusterWatch, changesOf } from './cluster-watch.ts'
 import { LoadHistory, type Report, secondsKept } from './load-history.ts'
+import { ThinkingWatch } from './thinking-watch.ts'
 import { createWallApi } from './wall-api.ts'
 import type { SupervisedProcess, WallState } from './wall-state.ts'
 
@@ -103,4 +104,18 @@ describe("the wall's routes", () => {
     // It passes the guard, and finds no supervisor.
     expect(await statusWith({ origin: `http://${host}` })).toBe(404)
   })
+})
+
+test('the rate of turns adds up the workers, also across a restart, and forgets after ten seconds', () => {
+  const watch = new ThinkingWatch()
+  const limit = { tokens: 1, everyMs: 1 }
+  const budget = { name: '', limit, tokens: 0, requests: 0, throttled: 0, waiting: 0, keys: [] }
+  const rateAfter = (worker: string, turns: number, atMs: number) => {
+    watch.add(worker, { model: '', isScripted: true, budget, turns }, atMs)
+    return watch.current?.turnsPerSecond
+  }
+  expect([rateAfter('a', 500, 0), rateAfter('b', 0, 0), rateAfter('a', 520, 1_000)]).toEqual([0, 0, 2])
+  expect([rateAfter('b', 10, 2_000), rateAfter('a', 10, 3_000), rateAfter('a', 10, 12_500)]).toEqual([
+    3, 4, 1,
+  ])
 })

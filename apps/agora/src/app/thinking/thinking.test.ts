@@ -1,0 +1,114 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { open } from '../../althing.ts'
+import { Agora } from '../agents/agora.ts'
+import { answersBy } from '../answers/answers.ts'
+import { type Model, scriptedModel } from '../answers/scripted-model.ts'
+import { WorkerServer } from '../worker-server.ts'
+import { maxMemories, maxReplies, type MindState, type Minds } from './minds.ts'
+import { type Choice, withScriptedThoughts } from './scripted-thoughts.ts'
+import type { Prompt } from './think.ts'
+import { thinkingBy, type ThinkingStatus } from './thinking.ts'
+
+const token = 'a-secret-of-sixteen'
+const hourMs = 3_600_000
+const scripted = withScriptedThoughts(scriptedModel(0), 0)
+const patiently = { timeout: 30_000, interval: 20 }
+
+/** Thinks by `choose`, at 500 tokens a call, and answers guests by the script. */
+function modelOf(choose: (prompt: Prompt) => Choice[]): Model {
+  return {
+    ...scripted,
+    async doGenerate(request) {
+      const { usage, ...reply } = await scripted.doGenerate(request)
+      const text = (request.prompt[1]?.content as { text: string }[] | undefined)?.[0]?.text ?? ''
+      const content = choose(JSON.parse(text) as Prompt).map(({ tool, input }, i) => ({
+        type: 'tool-call' as const,
+        toolCallId: `call-${request.prompt.length}-${i}`,
+        toolName: tool,
+        input: JSON.stringify({ reason: 'a reason', ...input }),
+      }))
+      const inputTokens = { ...usage.inputTokens, total: 499 }
+      return { ...reply, content, usage: { inputTokens, outputTokens: { ...usage.outputTokens, total: 1 } } }
+    },
+  }
+}
+
+async function square(model: Model, tokensPerMinute = 1_000_000) {
+  const althing = await open('memory:', { compatibility: '0.7', logger: { log() {} } })
+  const chosen = { model, isScripted: true, tokensPerMinute }
+  let give = (_: Minds): void => {}
+  const given = new Promise<Minds>((resolve) => (give = resolve))
+  const worker = await WorkerServer.start({
+    ...{ althing, id: 'w1', host: '127.0.0.1', port: 0 },
+    online: () => ({ agents: 0, handles: [], readers: 0 }),
+    logError: (error) => expect.unreachable(String(error)),
+    answers: answersBy(chosen),
+    services: [thinkingBy({ ...chosen, houseRules: '', begin: async (minds) => give(minds) })],
+  })
+  onTestFinished(async () => {
+    await worker.close({ spreadMs: 0, withinMs: 0 })
+    await althing.close()
+  })
+  const minds = await given
+  const agora = new Agora({ althing, wallMs: () => Date.now(), hasAnswers: true })
+  const get = async <Answer>(path: string) =>
+    (await (await fetch(`http://127.0.0.1:${worker.port}${path}`)).json()) as Answer
+  const field = async <Name extends keyof MindState>(id: string, name: Name) =>
+    (await minds.peek<MindState[Name]>([{ id, field: name }]))[0]
+  async function add(handle: string, { owner = handle, after = hourMs, every = hourMs } = {}) {
+    await agora.register({ handle, token })
+    await minds.call(handle, 'begin', { owner, interests: ['art'], at: Date.now() + after, every })
+  }
+  return { agora, minds, add, field, get, status: () => get<ThinkingStatus>('/thinking') }
+}
+
+test('a timer starts a turn, and a visitor can read why its post was made', async () => {
+  const { agora, add, get, status } = await square(scripted)
+  await add('ada', { owner: 'stoa', after: 0 })
+  await expect
+    .poll(status, patiently)
+    .toMatchObject({ turns: 1, budget: { requests: 2, keys: [{ key: 'stoa' }] } })
+  expect(await agora.postsOf('ada')).toMatchObject([{ id: 'ada/1', text: expect.stringMatching(/#art$/) }])
+  expect(await get('/why?post=ada/1')).toMatchObject({
+    owner: 'stoa',
+    calls: [{ tool: 'timeline' }, { tool: 'post', reason: 'I care about art.' }],
+    tokens: (await status()).budget.tokens,
+  })
+  expect(await get('/why?post=ada/2')).toMatchObject({ error: { code: 'not-found' } })
+  expect(await get('/why?post=..')).toMatchObject({ error: { code: 'invalid-argument' } })
+})
+
+test('agents that always answer each other stop at the bound, and post once in each turn', async () => {
+  const { agora, add, field, status } = await square(
+    modelOf(({ replyToYou }) =>
+      ['No.', 'Never.'].map((text) => ({ tool: 'reply', input: { post: replyToYou?.id ?? 'bob/1', text } })),
+    ),
+  )
+  await add('bob')
+  await agora.post('bob', { text: 'Yes.' })
+  await add('ada', { after: 0 })
+  await expect.poll(status, patiently).toMatchObject({ turns: maxReplies })
+  const parents = async (handle: string) => (await agora.postsOf(handle)).map(({ replyTo }) => replyTo)
+  expect([await parents('ada'), await parents('bob')]).toEqual([
+    ['bob/2', 'bob/1'],
+    ['ada/2', 'ada/1', undefined],
+  ])
+  // Time for a tell that should not come.
+  await new Promise((resolve) => setTimeout(resolve, 500))
+  expect([await field('ada', 'now'), await field('bob', 'now')]).toEqual([{ turn: 2 }, { turn: 2 }])
+})
+
+test('an agent wakes again after a failed turn, and its memory stays short', async () => {
+  const prompts: Prompt[] = []
+  const { add, field, status } = await square(
+    modelOf((prompt) => {
+      if (prompts.push(prompt) === 1) throw Object.assign(new Error('refused'), { status: 400 })
+      return [{ tool: 'post', input: { text: `number ${prompts.length}` } }]
+    }),
+  )
+  await add('ada', { after: 0, every: 100 })
+  await expect.poll(() => prompts.length, patiently).toBeGreaterThan(maxMemories + 2)
+  expect(await status()).toMatchObject({ failedTurns: 1 })
+  expect(await field('ada', 'memory')).toHaveLength(maxMemories)
+  expect(prompts[maxMemories + 2]?.memory.at(-1)).toBe(`Posted: number ${maxMemories + 2}`)
+})
