@@ -29,6 +29,8 @@ const embeddedFlags = [
 
 const isKnownFlag = (flag: string): boolean => spawnSync(process.execPath, [flag, '--eval', '0']).status === 0
 
+export const embeddedRuntimeFlags = (): string[] => embeddedFlags.filter(isKnownFlag)
+
 export const postgresName = 'postgres'
 
 export const layoutTexts: Readonly<Record<AgoraLayout, string>> = {
@@ -119,7 +121,7 @@ export class Field {
     const args = ['--link-wait', '3']
     if (this.isEmbedded) {
       const address = `127.0.0.1:${(await freePorts(1))[0]}`
-      await this.agora.startWorkers(1, [...args, '--listen', address], embeddedFlags.filter(isKnownFlag))
+      await this.agora.startWorkers(1, [...args, '--listen', address], embeddedRuntimeFlags())
       this.agora.gatewayUrls.push(`http://${address}`)
     } else
       await Promise.all([this.agora.startWorkers(this.width, args), this.agora.startGateways(this.width)])

@@ -13,6 +13,7 @@ import { restateHeadline } from './restate/restate-headline.ts'
 import { ringHeadline } from './ring/ring-headline.ts'
 import { schedulerHeadline } from './scheduler/scheduler-headline.ts'
 import { storeHeadline } from './store/store-headline.ts'
+import { thinkingHeadline } from './thinking/thinking-headline.ts'
 import { tracingHeadline } from './tracing/tracing-headline.ts'
 import { trafficHeadline } from './traffic/traffic-headline.ts'
 import { workflowsHeadline } from './workflows/workflows-headline.ts'
@@ -24,6 +25,7 @@ export const headlines = {
   restate: restateHeadline,
   actors: actorsHeadline,
   agents: agentsHeadline,
+  thinking: thinkingHeadline,
   store: storeHeadline,
   'shared-cache': sharedCacheHeadline,
   gateway: gatewayHeadline,
