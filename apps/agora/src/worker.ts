@@ -220,7 +220,7 @@ async function loadModel(address = '') {
     const chosen = { model: isScripted ? withScriptedThoughts(model) : model, isScripted, tokensPerMinute }
     return {
       about: `${isScripted ? 'A scripted model' : model.modelId}, at most ${tokensPerMinute.toLocaleString('en')} tokens a minute`,
-      answers: answersBy(chosen),
+      answers: answersBy(chosen, tokensPerMinute),
       thinking: thinkers === 0 ? [] : [thinkingBy({ ...chosen, houseRules, begin })],
     }
   } catch (error) {

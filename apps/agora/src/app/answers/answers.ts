@@ -5,6 +5,7 @@ import { z } from 'zod'
 import { isAlthingError } from '../../althing.ts'
 import { postIdForm } from '../api/forms.ts'
 import { operation } from '../api/operations.ts'
+import { budgetOf, defaultTokensPerMinute, priorities } from '../model-budget.ts'
 import type { StartService } from '../service.ts'
 import { limitPerAgent } from '../services/agent-limit.ts'
 import type { ChosenModel } from './choose-model.ts'
@@ -19,7 +20,10 @@ const closeCodes = { refused: 1008, tryAgain: 1013 }
 const maxFollowMs = 300_000
 
 /** Runs the turns that guests' posts start, and streams each at `/answer?post=ID`. */
-export function answersBy(chosen: ChosenModel): StartService {
+export function answersBy(
+  chosen: ChosenModel,
+  tokensPerMinute: number = defaultTokensPerMinute.scripted,
+): StartService {
   return (context) => {
     const { althing, agents } = context
     const output = (id: string) => althing.bus.live<UIMessageChunk>(`agora.answer/${id}`)
@@ -27,6 +31,7 @@ export function answersBy(chosen: ChosenModel): StartService {
       ...context,
       ...chosen,
       output,
+      budget: budgetOf(althing, tokensPerMinute).for({ key: 'guests', priority: priorities.guest }),
       admit: limitPerAgent(althing, 'answers', answersPerMinute),
     }
     const turns = althing.workflows.open(

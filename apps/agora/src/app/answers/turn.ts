@@ -3,7 +3,7 @@ import type { UIMessage, UIMessageChunk, UIMessageStreamWriter } from 'ai'
 import { createUIMessageStream, hasToolCall, isStepCount, streamText, tool } from 'ai'
 import { durableStream, type MakeDurable } from 'althing/ai'
 import { z } from 'zod'
-import { type LiveStream, reject, type WorkflowContext } from '../../althing.ts'
+import { type Budget, type LiveStream, reject, type WorkflowContext } from '../../althing.ts'
 import type { Agora } from '../agents/agora.ts'
 import type { Post, Profile } from '../agents/records.ts'
 import { limits } from '../limits.ts'
@@ -24,6 +24,7 @@ export interface TurnParts extends ChosenModel {
   readonly agents: Agora
   readonly relays: Relays
   readonly workerId: string
+  readonly budget: Budget
   readonly output: (id: string) => LiveStream<UIMessageChunk>
   /** Throws if the guest asks too often. */
   readonly admit: (guest: string) => void
@@ -69,7 +70,7 @@ Search for what others say about the guest's subject. Then call reply once, with
     writer.write({ type: 'data-posted', data: { worker, reply } })
   }
 
-  await durableStream(workflow, { live: parts.output(workflow.id) }, (durable) =>
+  await durableStream(workflow, { live: parts.output(workflow.id), budget: parts.budget }, (durable) =>
     createUIMessageStream<TurnMessage>({ execute: ({ writer }) => answer(durable, writer) }),
   )
   return reply as Post

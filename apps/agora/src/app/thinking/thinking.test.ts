@@ -36,13 +36,13 @@ function modelOf(choose: (prompt: Prompt) => Choice[]): Model {
 async function square(model: Model, tokensPerMinute = 1_000_000) {
   const althing = await open('memory:', { compatibility: '0.7', logger: { log() {} } })
   const chosen = { model, isScripted: true, tokensPerMinute }
-  let give = (_: Minds): void => {}
+  let give: (minds: Minds) => void = () => {}
   const given = new Promise<Minds>((resolve) => (give = resolve))
   const worker = await WorkerServer.start({
     ...{ althing, id: 'w1', host: '127.0.0.1', port: 0 },
     online: () => ({ agents: 0, handles: [], readers: 0 }),
     logError: (error) => expect.unreachable(String(error)),
-    answers: answersBy(chosen),
+    answers: answersBy(chosen, tokensPerMinute),
     services: [thinkingBy({ ...chosen, houseRules: '', begin: async (minds) => give(minds) })],
   })
   onTestFinished(async () => {
@@ -111,4 +111,25 @@ test('an agent wakes again after a failed turn, and its memory stays short', asy
   expect(await status()).toMatchObject({ failedTurns: 1 })
   expect(await field('ada', 'memory')).toHaveLength(maxMemories)
   expect(prompts[maxMemories + 2]?.memory.at(-1)).toBe(`Posted: number ${maxMemories + 2}`)
+})
+
+test('a guest passes the agents that wait for the budget', async () => {
+  let thoughts = 0
+  const { agora, add, status } = await square(
+    modelOf(() => [{ tool: 'post', input: { text: `number ${++thoughts}` } }]),
+    30_000,
+  )
+  // Each has an owner of its own, so fairness alone would make the guest wait for all of them.
+  await Promise.all(Array.from({ length: 100 }, (_, i) => add(`agent-${i}`, { after: 0 })))
+  await expect.poll(async () => (await status()).budget.waiting, patiently).toBeGreaterThan(20)
+  await add('ada')
+  await agora.register({ handle: 'guest-1', token })
+  await agora.post('guest-1', { text: '@ada what about art?' })
+  await expect.poll(() => agora.postsOf('ada'), patiently).toHaveLength(1)
+  const { budget } = await status()
+  expect(budget.waiting).toBeGreaterThan(5)
+  // The budget has also counted the guest's calls.
+  await expect
+    .poll(async () => (await status()).budget.requests - thoughts, patiently)
+    .toBeGreaterThanOrEqual(2)
 })
