@@ -2,8 +2,7 @@ import { afterEach, describe, expect, test, vi } from 'vitest'
 import { type App, simulate, type TestBed } from '../core/block/test-bed.test-support.ts'
 import { forgetWarnings } from '../core/contracts/known-options.ts'
 import { pause, untilFired } from '../core/contracts/waiting.ts'
-import type { WakeHook } from '../core/serverless/work-calls.ts'
-import { warnOfServerlessHost } from '../core/serverless/serverless-options.ts'
+import { type WakeHook, warnOfServerlessHost } from '../core/serverless/serverless-options.ts'
 import { clientOn, open } from './althing.ts'
 
 const secret = 'a secret of some length'
@@ -188,6 +187,12 @@ describe('work()', () => {
       expect([starts, (await first) < 10_000]).toEqual([1, true])
     }))
 
+  test('a deadline that has just passed only asks for another call', () =>
+    inFunction(async ({ althing, wakes, nowMs }) => {
+      expect(await althing.work({ deadline: new Date(nowMs() - 10) })).toEqual({ nextDueMs: nowMs() })
+      expect(wakes).toEqual([Math.floor(nowMs())])
+    }))
+
   test('a hook that throws does not fail the call that added the work', () =>
     simulate(async (app) => {
       const { althing, logged } = serverless(app, () => Promise.reject(new Error('no queue')))
@@ -233,7 +238,7 @@ describe('refusals', () => {
     await expect(resident.work(call)).rejects.toThrow('needs the serverless option')
     await using althing = await open('memory:', { serverless: true })
     await expect(althing.work({})).rejects.toThrow('either { timeout } or { deadline }')
-    await expect(althing.work({ deadline: 50_000 })).rejects.toThrow('between a second and a day from now')
+    await expect(althing.work({ deadline: 50_000 })).rejects.toThrow('within a day from now')
     expect(() => althing.workRoute({ secret: undefined, ...call })).toThrow('at least 16 characters')
   })
 

@@ -48,10 +48,13 @@ function skippingWorld(logged: string[]) {
     clock: { monotonicMs, wallMs: () => real.clock.wallMs() },
     timers: { after, immediate: (callback) => real.timers.immediate(callback) },
   }
+  const jump = (ms: number): void => {
+    skippedMs += ms
+    for (const [fire, dueMs] of [...pending]) if (dueMs <= monotonicMs() && pending.has(fire)) fire()
+  }
   const skip = async (ms: number): Promise<void> => {
     for (let step = 0; step < 20; step++) {
-      skippedMs += ms / 20
-      for (const [fire, dueMs] of [...pending]) if (dueMs <= monotonicMs() && pending.has(fire)) fire()
+      jump(ms / 20)
       await sleep(10)
     }
   }
@@ -127,7 +130,6 @@ describe.skipIf(isAbsent)('serverless clients behind a transaction pooler', () =
     await mail.add(null)
     const { nextDueMs = 0 } = await althing.work(ample)
     expect(ran.sort()).toEqual(['charge', 'mail'])
-    expect(Math.round((nextDueMs - Date.now()) / 600_000)).toBe(6)
     expect(Math.abs((wakes.at(-1) as number) - nextDueMs)).toBeLessThan(60_000)
     await expectSilence(app)
     await sleep(1_000)

@@ -3,7 +3,9 @@ import { durationArgument } from '../contracts/duration-argument.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 import { assertKnownOptions, warnOnce } from '../contracts/known-options.ts'
 import type { Clock } from '../contracts/world.ts'
-import type { WakeHook } from './work-calls.ts'
+
+/** Asks the platform to call `althing.work()` at this time, in Unix milliseconds. It may be the present. */
+export type WakeHook = (atMs: number) => unknown
 
 /** The `serverless` option of `open`. */
 export interface ServerlessOptions {
@@ -15,15 +17,15 @@ export interface ServerlessOptions {
   readonly wake?: WakeHook | undefined
 }
 
-/** When `althing.work()` must have returned. Set one of the two, at least a second ahead. */
+/** When `althing.work()` must have returned. Set one of the two. */
 export interface WorkOptions {
-  /** The time that the call may take. Leave some of the function's time limit for its start. */
+  /** The time that the call may take, at least a second. Leave some of the function's time limit for its start. */
   readonly timeout?: Duration | undefined
-  /** A date, or Unix milliseconds. */
+  /** A date, or Unix milliseconds. With less than a second left, the call only asks for another. */
   readonly deadline?: Date | number | undefined
 }
 
-const minLengthMs = 1_000
+export const minLengthMs = 1_000
 const maxLengthMs = 86_400_000
 
 /** The variables that each host sets. Cloud Run's services freeze too, unless they are billed by instance. */
@@ -65,12 +67,10 @@ export function workLengthMs(clock: Clock, options: WorkOptions): number {
   const atMs = deadline instanceof Date ? deadline.getTime() : deadline
   const lengthMs =
     timeout === undefined ? (atMs as number) - clock.wallMs() : durationArgument('timeout', timeout)
-  if (lengthMs >= minLengthMs && lengthMs <= maxLengthMs) return lengthMs
+  // A deadline may have just passed, but one from 1970 is a duration.
+  if (lengthMs >= (timeout === undefined ? -maxLengthMs : minLengthMs) && lengthMs <= maxLengthMs)
+    return lengthMs
   throw timeout === undefined
-    ? invalidArgument(
-        'deadline',
-        deadline,
-        'a Date or Unix milliseconds, between a second and a day from now',
-      )
+    ? invalidArgument('deadline', deadline, 'a Date or Unix milliseconds, within a day from now')
     : invalidArgument('timeout', timeout, "from '1s' to '1d'")
 }

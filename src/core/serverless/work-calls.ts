@@ -3,9 +3,7 @@ import type { Duty, Shifts } from '../contracts/shifts.ts'
 import { settledWithin } from '../contracts/waiting.ts'
 import type { Timer, World } from '../contracts/world.ts'
 import { reserveMs, Shift } from './shift.ts'
-
-/** Asks the platform to call `althing.work()` at this time, in Unix milliseconds. It may be the present. */
-export type WakeHook = (atMs: number) => unknown
+import { minLengthMs, type WakeHook } from './serverless-options.ts'
 
 /** The result of `althing.work()`. */
 export interface WorkReport {
@@ -95,6 +93,11 @@ export class WorkCalls implements Shifts {
   /** Works for at most this long. */
   async work(lengthMs: number): Promise<WorkReport> {
     const world = this.#world
+    if (lengthMs < minLengthMs) {
+      this.due(0)
+      await settledWithin(world, this.tell(), Math.max(0, lengthMs / 2))
+      return { nextDueMs: world.clock.wallMs() }
+    }
     const call = { endMs: world.clock.monotonicMs() + lengthMs, lengthMs }
     const leftMs = (): number => Math.max(0, call.endMs - world.clock.monotonicMs())
     while (this.#shift?.isEnding === true) await this.#shift.done.catch(() => {})

@@ -26,6 +26,7 @@ import { noAdapter } from '../../cluster/client/client-adapters.ts'
 import { checkCacheBytes } from '../../cluster/state/cache-shares.ts'
 import type { EngineAdapters } from '../engine-adapters.ts'
 import { breaksSeal, readSeals, sealedError } from '../../core/contracts/seals.ts'
+import { thawedTimers } from '../../core/serverless/thawed-timers.ts'
 
 /** Options for connecting to the engine that a URL selects. */
 export interface EngineOptions extends ClientSecurity {
@@ -164,7 +165,8 @@ export function isKafkaUrl(url: string): boolean {
 /** The world of a client of an outside server. */
 export function serverWorld(options: EngineOptions & Pick<World, 'isServerless'>): World {
   const { world = quietWorld('.', { logger: options.logger }), isServerless } = options
-  return withCompatibility(isServerless === true ? { ...world, isServerless } : world, options)
+  if (isServerless !== true) return withCompatibility(world, options)
+  return withCompatibility({ ...world, isServerless, timers: thawedTimers(world) }, options)
 }
 
 function outside(
