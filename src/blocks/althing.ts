@@ -182,6 +182,21 @@ interface Observers {
   startTracer?(parts: Omit<ProgramTracerParts, 'system'>): { close(): Promise<void> }
 }
 
+type ClientOptions = Pick<
+  OpenOptions,
+  | 'timeout'
+  | 'maxStall'
+  | 'maxOutage'
+  | 'accept'
+  | 'configKeys'
+  | 'compatibility'
+  | 'homes'
+  | 'logger'
+  | 'keepDates'
+  | 'serverless'
+> &
+  Observers & { pairedLog?: PairedLog; pairedBlobs?: PairedBlobs; url?: string }
+
 /**
  * Connects to an engine, and returns the store and all blocks. The URL selects the engine:
  * - `memory:` runs in this process and persists nothing.
@@ -402,24 +417,7 @@ export class Althing {
       })
   }
 
-  constructor(
-    raw: Store,
-    base: World,
-    options: Pick<
-      OpenOptions,
-      | 'timeout'
-      | 'maxStall'
-      | 'maxOutage'
-      | 'accept'
-      | 'configKeys'
-      | 'compatibility'
-      | 'homes'
-      | 'logger'
-      | 'keepDates'
-      | 'serverless'
-    > &
-      Observers & { pairedLog?: PairedLog; pairedBlobs?: PairedBlobs; url?: string } = {},
-  ) {
+  constructor(raw: Store, base: World, options: ClientOptions = {}) {
     const { pairedLog, pairedBlobs } = options
     const given = applicationWorld(base, options)
     this.raw = raw
@@ -668,7 +666,7 @@ function followHealth(
 export function clientOn(
   engine: Pick<Engine, 'store' | 'world'>,
   scheme: string,
-  options: ConstructorParameters<typeof Althing>[2],
+  options: ClientOptions,
 ): { readonly althing: Althing; readonly parts: BlockParts } {
   const althing = new Althing(engine.store, engine.world, options)
   const parts = openedStores.get(engine.store)?.parts as BlockParts

@@ -14,7 +14,7 @@ import { cronDefinition, withAllRetries } from './cron-definition.ts'
 import { cronSchedules, definitionOf } from './cron-declarations.ts'
 import { clocksPrefix, cronRange, declaredPrefix } from './cron-keys.ts'
 import { CronOffice } from './cron-office.ts'
-import { CronParticipant } from './cron-participant.ts'
+import { CronParticipant, type CronView } from './cron-participant.ts'
 import {
   type CronOverview,
   type CronRecord,
@@ -96,12 +96,7 @@ export class CronService extends Service {
     if (this.#participantIn(name) !== undefined) throw takesPartAlready(name)
     const { shifts } = this.world
     if (shifts === undefined) detached(() => this.#start())
-    // Without a watch, each schedule reads its own view.
-    const view = shifts === undefined ? this.#view : { kvs: undefined }
-    const read = async (stopping: AbortSignal): Promise<void> => {
-      const { kvs } = await readWholeRange(this.store, cronRange, { signal: stopping })
-      view.kvs = new Map(kvs.map((kv) => [kv.key, kv]))
-    }
+    const { view, read } = shifts === undefined ? { view: this.#view, read: undefined } : readView(this.store)
     const participant = new CronParticipant({
       store: this.store,
       world: this.world,
@@ -125,7 +120,8 @@ export class CronService extends Service {
         this.#clock,
       ),
     )
-    const taking = shifts ? participant.startInShifts(shifts, read) : detached(() => participant.start())
+    const taking =
+      shifts && read ? participant.startInShifts(shifts, read) : detached(() => participant.start())
     void taking.then(() => {
       if (this.#participantIn(name) === undefined) this.#declarer?.withdraw(name)
       this.held.delete(participant)
@@ -267,6 +263,19 @@ export class CronService extends Service {
       }
     }
   }
+}
+
+/** Without a watch, each schedule reads a view of its own. */
+function readView(store: CronServiceOptions['store']): {
+  view: CronView
+  read: (signal: AbortSignal) => Promise<void>
+} {
+  const view: { kvs: CronView['kvs'] } = { kvs: undefined }
+  const read = async (signal: AbortSignal): Promise<void> => {
+    const { kvs } = await readWholeRange(store, cronRange, { signal })
+    view.kvs = new Map(kvs.map((kv) => [kv.key, kv]))
+  }
+  return { view, read }
 }
 
 function takesPartAlready(name: string): AlthingError {

@@ -64,9 +64,8 @@ export function workLengthMs(clock: Clock, options: WorkOptions): number {
   const { timeout, deadline } = options ?? {}
   if ((timeout === undefined) === (deadline === undefined))
     throw invalidArgument('options', options, 'either { timeout } or { deadline }')
-  const atMs = deadline instanceof Date ? deadline.getTime() : deadline
   const lengthMs =
-    timeout === undefined ? (atMs as number) - clock.wallMs() : durationArgument('timeout', timeout)
+    timeout === undefined ? Number(deadline) - clock.wallMs() : durationArgument('timeout', timeout)
   // A deadline may have just passed, but one from 1970 is a duration.
   if (lengthMs >= (timeout === undefined ? -maxLengthMs : minLengthMs) && lengthMs <= maxLengthMs)
     return lengthMs

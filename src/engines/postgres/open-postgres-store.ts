@@ -116,7 +116,6 @@ async function openOn(
     const sharesPoll = isPooled && functions.sharesSyncs === true && !keeps(world, 'pooler-polls')
     const poll = sharesPoll ? new SharedPoll(calls, place.schema) : undefined
     const commands = new PostgresCommands(calls, place, connection.timeline, { ...functions, poll })
-    // A serverless client sweeps before its first call instead.
     if (world.isServerless !== true) await sweepFirst(calls, commands)
     const renewal = await postgresRenewal(world, checked, closing.signal)
     const shared = { world, connection, poll, place, timeoutMs, closing: closing.signal, prepare }
@@ -254,7 +253,7 @@ function warnOfServer(
     logger.log('warn', unseenRestores.message, { error: timeline.hidden, advice: unseenRestores.advice })
 }
 
-/** A short-lived process must not find a dead holder's lock. After a restart, the first sweep only extends leases. */
+/** A short-lived process must not find a dead holder's lock; a serverless one sweeps at its first call. After a restart, the first sweep only extends leases. */
 function sweepFirst(calls: Calls<never, unknown>, commands: PostgresCommands): Promise<void> {
   const sweep = () => commands.endLeases(calls.attempt())
   const swept = sweep().then((nextMs) => (nextMs === 0 ? sweep() : nextMs))

@@ -34,4 +34,5 @@ export const withSetting = (
   { raw, world }: Althing,
   { main }: Release,
   compatibility: '0.5' | '0.6' | '0.7' = '0.5',
-): Althing => new main.Althing(raw, world, { accept, compatibility })
+  more: { readonly serverless?: true } = {},
+): Althing => new main.Althing(raw, world, { accept, compatibility, ...more })

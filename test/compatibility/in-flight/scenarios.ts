@@ -22,6 +22,7 @@ import * as transactions from './transactions.ts'
 import * as unfinishedWork from './unfinished-work.ts'
 import * as workflowStates from './workflow-states.ts'
 import * as workflows from './workflows.ts'
+import { overruns } from './overruns.ts'
 
 export type Scenarios = Readonly<Record<string, Scenario<unknown>>>
 
@@ -49,6 +50,7 @@ export const scenarios: Scenarios = {
   longRuns,
   openGraph,
   openTurn,
+  overruns,
   openChatTurn,
   ownedWork,
   scheduledStarts,
