@@ -630,6 +630,8 @@ describe('an option that is `undefined` counts as not given, by', () => {
       { ...none('SharedPolicyOptions'), ...none('PolicyOptions') },
     )
     expect(await policy.run(() => 'done', none('RunOptions'))).toBe('done')
+    const budget = resilience.budget('model', { tokens: 10, requests: undefined, perKey: undefined })
+    expect(await budget.run({ ...none('BudgetCallOptions'), tokens: 1 }, () => 'done')).toBe('done')
     const orders = althing.calls.to('orders', none('ServiceClientOptions'))
     expect(althing.calls.to('orders', { rules: undefined, balancer: undefined } as never)).toBe(orders)
   })
