@@ -1,3 +1,6 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { open } from '../../althing.ts'
 import { Agora } from '../agents/agora.ts'
@@ -34,12 +37,14 @@ function modelOf(choose: (prompt: Prompt) => Choice[]): Model {
 }
 
 async function square(model: Model, tokensPerMinute = 1_000_000) {
-  const althing = await open('memory:', { compatibility: '0.7', logger: { log() {} } })
+  // On `memory:`, a worker would close only after all turns that wait for the budget.
+  const folder = mkdtempSync(join(tmpdir(), 'agora-thinking-'))
+  const althing = await open(`file:${folder}`, { compatibility: '0.7', logger: { log() {} } })
   const chosen = { model, isScripted: true, tokensPerMinute }
   let give: (minds: Minds) => void = () => {}
   const given = new Promise<Minds>((resolve) => (give = resolve))
   const worker = await WorkerServer.start({
-    ...{ althing, id: 'w1', host: '127.0.0.1', port: 0 },
+    ...{ althing, id: 'w1', host: '127.0.0.1', port: 0, actors: { ttl: '30s' } },
     online: () => ({ agents: 0, handles: [], readers: 0 }),
     logError: (error) => expect.unreachable(String(error)),
     answers: answersBy(chosen, tokensPerMinute),
@@ -48,6 +53,7 @@ async function square(model: Model, tokensPerMinute = 1_000_000) {
   onTestFinished(async () => {
     await worker.close({ spreadMs: 0, withinMs: 0 })
     await althing.close()
+    rmSync(folder, { recursive: true })
   })
   const minds = await given
   const agora = new Agora({ althing, wallMs: () => Date.now(), hasAnswers: true })
