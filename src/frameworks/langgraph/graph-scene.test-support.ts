@@ -34,7 +34,14 @@ export function watchedSaver(althing: Althing, options?: AlthingSaverOptions) {
   }
   const txn: Store['txn'] = async (request) => {
     if (request.compare === undefined) return await althing.raw.txn(request)
-    const reply = await althing.raw.txn({ ...request, compare: [...request.compare, asWorker] })
+    const compare = [...request.compare, asWorker]
+    const reply = await althing.raw.txn({ ...request, compare }).catch(async (crash: unknown) => {
+      // The crash may have come just after the commit, whose first write is the thread's head.
+      const [head] = request.then ?? []
+      const [stored] = (await althing.raw.range({ key: head?.key ?? '' })).kvs
+      if (head?.op === 'put' && stored && Buffer.compare(stored.value, head.value) === 0) record(request)
+      throw crash
+    })
     if (reply.succeeded) record(request)
     return reply
   }
