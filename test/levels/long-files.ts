@@ -20,6 +20,7 @@ export const longFiles: readonly string[] = [
   'test/processes/{drill,etcd-failover,migrate-zookeeper,zookeeper-clients}.test.ts',
   'test/processes/standby/*.test.ts',
   'test/processes/outages/*.test.ts',
+  'test/processes/serverless/*.test.ts',
   'test/processes/deploy/lifecycle.test.ts',
   'test/simulation/resilience.test.ts',
   // Programs in Python and Go on our endpoints.
