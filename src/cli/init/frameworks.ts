@@ -9,7 +9,7 @@ interface Needs {
 }
 
 /** What a service needs beyond Althing and TypeScript. The versions are those that this package is tested with. */
-export const needsOf: Readonly<Record<Framework, Needs>> = {
+export const needsOf: Readonly<Record<Framework | 'next', Needs>> = {
   express: { dependencies: ['express'], devDependencies: ['@types/express'] },
   fastify: { dependencies: ['fastify'] },
   hono: { dependencies: ['@hono/node-server', 'hono'] },
@@ -17,4 +17,5 @@ export const needsOf: Readonly<Record<Framework, Needs>> = {
     dependencies: ['@nestjs/common', '@nestjs/core', '@nestjs/platform-express', 'reflect-metadata', 'rxjs'],
     compilerOptions: { experimentalDecorators: true, emitDecoratorMetadata: true },
   },
+  next: { dependencies: ['pg'], devDependencies: ['@types/pg'] },
 }

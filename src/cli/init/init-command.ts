@@ -24,12 +24,14 @@ const takes = {
 const more = `
 The shop template has a workflow, a queue worker and a cache. The agents template
 uses Hono, and has chat agents that stream a model's answers to a web page.
+The next template is a Next.js chat with a workflow, for serverless hosts.
 The service gets an archive of this package in vendor/, unless Althing is
 installed in its folder. No file is overwritten.
 
 Examples:
   althing init shop --framework hono
-  althing init chat --template agents`
+  althing init chat --template agents
+  althing init app --template next`
 
 const archive = `vendor/althing-${version}.tgz`
 
@@ -41,9 +43,13 @@ export function registerInitCommand(program: Command): void {
 
 async function init(options: Typed<typeof takes>): Promise<void> {
   const { folder: typed = '.', template = 'shop', framework: given, json } = options
-  const only = contentsOf[template].framework
+  const { framework: only, commands = ['npm test', 'npm start'] } = contentsOf[template]
   if (only !== undefined && (given ?? only) !== only)
-    throw invalidArgument('--framework', given, `${only} for the ${template} template`)
+    throw invalidArgument(
+      '--framework',
+      given,
+      `${only === 'next' ? 'left out' : only} for the ${template} template`,
+    )
   if (typed.trim() === '') throw invalidArgument('FOLDER', typed, 'a name, or . for this folder')
   const path = resolve(expandHome(typed))
   const folder = new ServiceFolder(path, packageFolder)
@@ -59,7 +65,7 @@ async function init(options: Typed<typeof takes>): Promise<void> {
     files.set(archive, await withProgress('Packing Althing', json !== true, packOwnPackage))
   await folder.write(files)
 
-  const next = [...changeTo(path), 'npm install', 'npm test', 'npm start']
+  const next = [...changeTo(path), 'npm install', ...commands]
   const indented = (lines: readonly string[]) => lines.map((line) => `  ${line}`)
   const listed = written.map((file) =>
     file === 'package.json' && folder.installedFrom !== undefined ? `${file} (completed)` : file,

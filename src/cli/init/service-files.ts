@@ -1,7 +1,7 @@
 // The files of a new service. Its sources lie in apps/starter, where `main.hono.ts` is Hono's `main.ts` and files without a framework in their name are for all. npm leaves out a
 // `.gitignore`, and this package ships no `*.test.ts`, so those two have other names there.
 import { readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, sep } from 'node:path'
 import { type Framework, frameworks, needsOf } from './frameworks.ts'
 import { manifest, packageFolder } from './own-package.ts'
 import { contentsOf, type Template } from './templates.ts'
@@ -9,7 +9,7 @@ import { contentsOf, type Template } from './templates.ts'
 export interface Service {
   readonly name: string
   readonly template: Template
-  readonly framework: Framework
+  readonly framework: Framework | 'next'
   /** As npm reads it in `dependencies`. */
   readonly althing: string
 }
@@ -23,8 +23,9 @@ export function serviceFiles(service: Service): Map<string, string> {
   const { folder, assets = [] } = contentsOf[service.template]
   const read = (...path: string[]) => readFileSync(join(starter, ...path), 'utf8')
   const others = frameworks.filter((each) => each !== framework)
-  const sources = readdirSync(join(starter, folder, 'src'))
-    .filter((file) => file.endsWith('.ts') && !others.some((other) => file.includes(`.${other}.`)))
+  const sources = readdirSync(join(starter, folder, 'src'), { recursive: true, encoding: 'utf8' })
+    .map((file) => file.replaceAll(sep, '/'))
+    .filter((file) => /\.tsx?$/.test(file) && !others.some((other) => file.includes(`.${other}.`)))
     .map((file): [string, string] => [
       `src/${file.replace(`.${framework}.`, '.').replace('.spec.', '.test.')}`,
       read(folder, 'src', file).replaceAll(`.${framework}.ts'`, `.ts'`),
@@ -35,7 +36,7 @@ export function serviceFiles(service: Service): Map<string, string> {
     ['.oxlintrc.json', json(lintSettings)],
     ['README.md', read(folder, 'README.md').replace(/^# .*/, `# ${name}`)],
     ['AGENTS.md', read('AGENTS.md')],
-    ['.gitignore', read('gitignore')],
+    ['.gitignore', read(framework === 'next' ? folder : '.', 'gitignore')],
     ...assets.map((file): [string, string] => [file, read(folder, file)]),
     ...sources,
   ])
@@ -50,6 +51,7 @@ export function packageNameOf(folderName: string): string {
 
 function packageJson({ name, template, framework, althing }: Service): object {
   const { dependencies, devDependencies = [] } = needsOf[framework]
+  const own = contentsOf[template]
   const tested = (names: readonly string[]) =>
     Object.fromEntries(names.map((each) => [each, manifest.devDependencies[each]]))
   return {
@@ -57,7 +59,7 @@ function packageJson({ name, template, framework, althing }: Service): object {
     private: true,
     type: 'module',
     engines: manifest.engines,
-    scripts: {
+    scripts: own.scripts ?? {
       build: 'tsc',
       'check-workflows': 'tsc && althing workflows check dist/main.js',
       lint: 'oxlint src',
@@ -65,12 +67,16 @@ function packageJson({ name, template, framework, althing }: Service): object {
       // Node.js 20 takes no patterns, and later versions no folders.
       test: 'oxlint src && tsc && cd dist && node --enable-source-maps --test --test-reporter=spec',
     },
-    dependencies: { althing, ...tested(dependencies), ...contentsOf[template].dependencies },
-    devDependencies: { '@types/node': '^20.19.0', ...tested([...devDependencies, 'oxlint', 'typescript']) },
+    dependencies: { althing, ...tested(dependencies), ...own.dependencies },
+    devDependencies: {
+      '@types/node': '^20.19.0',
+      ...tested([...devDependencies, 'oxlint', 'typescript']),
+      ...own.devDependencies,
+    },
   }
 }
 
-function tsconfig(framework: Framework): object {
+function tsconfig(framework: Service['framework']): object {
   return {
     compilerOptions: {
       target: 'ES2023',

@@ -39,6 +39,7 @@ test('a refusal names all that is in the way: files, dead links, and a file in t
   expect(() => folder().checkFree(files)).toThrow(
     'already has package.json, README.md, src. Nothing was written',
   )
+  expect(() => folder().checkFree(['src/app/api/route.ts'])).toThrow('already has src.')
 })
 
 test('a file is no folder for a service', () => {

@@ -61,11 +61,13 @@ export class ServiceFolder {
     }
   }
 
-  /** The file itself, also a link that leads nowhere, or a file in the place of its folder. */
+  /** The file itself, also a link that leads nowhere, or a file in the place of one of its folders. */
   #inTheWayOf(file: string): string | undefined {
-    const folder = dirname(file)
-    const isFolder = statSync(join(this.#path, folder), { throwIfNoEntry: false })?.isDirectory() === true
-    if (!isFolder) return this.has(folder) ? folder : undefined
+    const parts = file.split('/')
+    for (const folder of parts.map((_, i) => parts.slice(0, i).join('/') || '.')) {
+      const isFolder = statSync(join(this.#path, folder), { throwIfNoEntry: false })?.isDirectory() === true
+      if (!isFolder) return this.has(folder) ? folder : undefined
+    }
     return this.has(file) ? file : undefined
   }
 }

@@ -1,6 +1,6 @@
 import type { Framework } from './frameworks.ts'
 
-export const templates = ['shop', 'agents'] as const
+export const templates = ['shop', 'agents', 'next'] as const
 
 export type Template = (typeof templates)[number]
 
@@ -8,11 +8,18 @@ interface Contents {
   /** Below apps/starter. */
   readonly folder: string
   /** Set if the template is written for one framework. */
-  readonly framework?: Framework
+  readonly framework?: Framework | 'next'
   /** Files to copy besides the README and the sources. */
   readonly assets?: readonly string[]
   readonly dependencies?: Readonly<Record<string, string>>
+  readonly devDependencies?: Readonly<Record<string, string>>
+  /** These replace the usual ones. */
+  readonly scripts?: Readonly<Record<string, string>>
+  /** The commands to run after the install. Default: the tests, and then the service. */
+  readonly commands?: readonly string[]
 }
+
+const aiSdk = { '@ai-sdk/openai-compatible': '3.0.103', ai: '7.1.21', zod: '4.6.7' }
 
 export const contentsOf: Readonly<Record<Template, Contents>> = {
   shop: { folder: '.' },
@@ -20,6 +27,27 @@ export const contentsOf: Readonly<Record<Template, Contents>> = {
     folder: 'agents',
     framework: 'hono',
     assets: ['chat.html'],
-    dependencies: { '@ai-sdk/openai-compatible': '3.0.103', ai: '7.1.21', zod: '4.6.7' },
+    dependencies: aiSdk,
+  },
+  next: {
+    folder: 'next',
+    framework: 'next',
+    assets: ['next.config.mjs', 'tsconfig.json', 'vercel.json'],
+    dependencies: {
+      ...aiSdk,
+      '@ai-sdk/react': '4.0.192',
+      next: '16.5.3',
+      react: '19.3.1',
+      'react-dom': '19.3.1',
+    },
+    devDependencies: { '@electric-sql/pglite': '0.6.4', '@types/react': '19.3.4', typescript: '5.9.3' },
+    scripts: {
+      dev: 'next dev --hostname 127.0.0.1',
+      build: 'next build',
+      start: 'next start',
+      lint: 'oxlint src',
+      test: 'oxlint src && tsc',
+    },
+    commands: ['npm run dev'],
   },
 }
