@@ -12,6 +12,7 @@ export const start = {
   'consistency-checkers': [['ok'], ['violation']],
   'consistent-hashing': [[true, 3, true], [true], [2, true]],
   'counters-crdt': [[7n, 7n]],
+  serverless: [[1], ['welcome, ada'], [14], [401]],
   shutdown: [[{ problems: [] }]],
   'slow-work': [['Re: Hello'], [{ unfinished: [] }]],
   'election-protocols': [
