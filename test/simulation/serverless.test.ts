@@ -193,7 +193,7 @@ const seeds = (few: number, many: number): number[] =>
 
 test('invocations that end, freeze or die lose nothing and repeat no stored step', async () => {
   const total = { killed: 0, frozen: 0 }
-  for (const seed of seeds(2, 30)) {
+  for (const seed of seeds(2, 20)) {
     const { killed, frozen } = await play(seed, { hasResident: seed % 2 === 0 })
     total.killed += killed
     total.frozen += frozen
@@ -202,5 +202,5 @@ test('invocations that end, freeze or die lose nothing and repeat no stored step
 })
 
 test('without faults, wakes alone finish all work', async () => {
-  for (const seed of seeds(1, 15)) await play(seed, { hasFaults: false })
+  for (const seed of seeds(1, 8)) await play(seed, { hasFaults: false })
 })

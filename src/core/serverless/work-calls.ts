@@ -15,6 +15,8 @@ const hookMs = 5_000
 /** Later wakes are rounded up to this, so that those for one timer are equal. */
 const gridMs = 500
 const maxRemembered = 1_000
+/** Of the reserve. A shift's own waits add up to less. */
+const handOverShare = 0.9
 const wakeGapMs = 1_000
 /** Work that has run for this share of a call's working time has had a whole call. */
 const wholeShare = 0.7
@@ -104,6 +106,8 @@ export class WorkCalls implements Shifts {
     this.#shift?.extend(call)
     const shift = (this.#shift ??= this.#begin(call))
     await settledWithin(world, shift.done, Math.max(0, leftMs() - reserveMs(lengthMs)))
+    // Another call may still extend the shift, just before it would end.
+    if (shift.endMs <= call.endMs) await settledWithin(world, shift.done, leftMs() * handOverShare)
     // A call with a later deadline goes on with the work, and keeps the process awake.
     if (this.#shift === shift && shift.endMs > call.endMs) return { nextDueMs: world.clock.wallMs() }
     const delayMs = await shift.done
