@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { type AgoraOptions, parseOptions } from '../../options.ts'
-import { agoraComparison, agoraHeadline, type AgoraResult } from './agora-headline.ts'
+import { agoraComparison, embeddedAgoraHeadline, type AgoraResult } from './agora-headline.ts'
 
 const figures = {
   rate: 10_000,
@@ -37,8 +37,8 @@ test('only a search publishes a capacity, beside the goal', () => {
   const found = of({ rate: 4_500, trials })
   expect(found.rows[0]).toMatchObject({ ours: '4,500', goal: { text: '≥ 10,000', isMet: false } })
   expect(found.method.join(' ')).toMatch(/at least 4,500 .* chose that rate/)
-  expect(agoraHeadline.highlight?.(found).en).toMatch(/^a capacity of 4,500 .* The goal is 10,000/)
-  expect(agoraHeadline.highlight?.(of()).en).toContain('not a capacity')
+  expect(embeddedAgoraHeadline.highlight?.(found).en).toMatch(/served 4,500 requests .* within 100 ms/)
+  expect(embeddedAgoraHeadline.highlight?.(of()).en).toContain('served an offered')
   expect(() => parseOptions(['agora', '--capacity', '--faults'])).toThrow('not both')
 })
 

@@ -33,20 +33,6 @@ const p99Row = 'latency, p99'
 
 export const agoraHeadline: Headline = {
   title: { en: 'Agora', zh: 'Agora' },
-  highlight: ({ summary, rows }) => {
-    const [rate, p99, capacity] = [rateRow, p99Row, capacityRow].map(
-      (name) => rows.find(({ what }) => what === name)?.ours,
-    )
-    if (capacity !== undefined)
-      return {
-        en: `a capacity of ${capacity} interactions per second, the highest rate found with a p99 under 100 ms (${summary}). The goal is 10,000.`,
-        zh: `容量为每秒 ${capacity} 次交互，即搜索到的 p99 延迟低于 100 ms 的最高速率。目标是 10,000。`,
-      }
-    return {
-      en: `${rate} interactions per second with a p99 of ${p99} (${summary}). That is the offered load, not a capacity.`,
-      zh: `每秒处理 ${rate} 次交互，p99 延迟为 ${p99}。这是施加的负载，不是容量上限。`,
-    }
-  },
   minutes: 6,
   argsInAll: ['--minutes', '3', '--faults', '--floor'],
   options: 'those of `npm run bench -- agora`, such as --minutes 30 --faults --data FOLDER',
@@ -63,6 +49,16 @@ export const agoraHeadline: Headline = {
 export const embeddedAgoraHeadline: Headline = {
   ...agoraHeadline,
   title: { en: 'Agora in one process', zh: '单进程 Agora' },
+  highlight: ({ summary, rows }) => {
+    const [rate, p99, capacity] = [rateRow, p99Row, capacityRow].map(
+      (name) => rows.find(({ what }) => what === name)?.ours,
+    )
+    const [served, within] = capacity === undefined ? [`an offered ${rate}`, p99] : [capacity, '100 ms']
+    return {
+      en: `our demo social network served ${served} requests a second, 99% of them within ${within} (${summary}).`,
+      zh: `我们的演示社交网络每秒处理 ${capacity ?? rate} 个请求，其中 99% 在 ${within} 内完成。`,
+    }
+  },
   minutes: 8,
   argsInAll: ['--capacity'],
   options: 'those of `npm run bench -- agora --embedded`, such as --capacity --minutes 10 --data FOLDER',
