@@ -19,7 +19,7 @@ export function browserOf(route: (request: Request) => Promise<Response>) {
     }
     const chat = new Chat({ ...init, state, transport: new DefaultChatTransport({ fetch }) })
     if (resume) void chat.resumeStream()
-    return chat
+    return chat as AbstractChat<UIMessage>
   }
   return { fetch, useChat }
 }

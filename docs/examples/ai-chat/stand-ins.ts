@@ -1,5 +1,5 @@
 // The application's own login, tables and tools.
-import { tool, type UIMessage } from 'ai'
+import { tool, type ToolSet, type UIMessage } from 'ai'
 import { z } from 'zod'
 
 export { model } from '../ai-sdk/stand-ins.ts'
@@ -14,7 +14,7 @@ export const db = {
   charge: async (user: string, tokens = 0) => void db.tokens.set(user, (db.tokens.get(user) ?? 0) + tokens),
 }
 
-export const tools = {
+export const tools: ToolSet = {
   mail: tool({
     inputSchema: z.object({ to: z.string(), text: z.string() }),
     execute: async ({ to }) => `sent to ${to}`,
