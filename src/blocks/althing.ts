@@ -513,8 +513,8 @@ export class Althing {
    * ```
    */
   async work(options: WorkOptions): Promise<WorkReport> {
-    const shifts = this.#shiftsFor('work()')
     const lengthMs = workLengthMs(this.world.clock, options)
+    const shifts = this.#shiftsFor('work()')
     if (this.#closing !== undefined) throw refusal('closed', 'the client is closed')
     return await keepingAlive(this.world, shifts.work(lengthMs))
   }
@@ -525,8 +525,9 @@ export class Althing {
    * @throws `invalid-argument` for a bad option, or without the `serverless` option of {@link open}.
    */
   workRoute(options: WorkRouteOptions): (request: Request) => Promise<Response> {
+    const route = workRoute(this.world, (each) => this.work(each), options)
     this.#shiftsFor('workRoute()')
-    return workRoute(this.world, (each) => this.work(each), options)
+    return route
   }
 
   #shiftsFor(call: string): WorkCalls {
