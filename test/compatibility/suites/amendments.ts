@@ -98,6 +98,8 @@ const setups: readonly Amendment[] = [
   ],
   // A node logs ten refusals a second, which a fast machine used up before the one that the test looks for.
   ['processes/access.test.ts', 'const asShop =', 'await pause(1_100); const asShop ='],
+  // The first failing seed depends on every message of a client. Its second fault is still a crash.
+  ['documented-examples/start.ts', '.* POST bank/', '.* crashes/'],
   // Tests compare the reported version with this constant.
   ['core/base/version.ts', 'version: string = ', `version: string = '${version}' // `],
   // Skips were reached through a private registry.
