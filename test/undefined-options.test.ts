@@ -238,6 +238,20 @@ describe('an option that is `undefined` counts as not given, by', () => {
     expect(await files.remove('/a/c', none('RemoveFileOptions'))).toBe(true)
   })
 
+  test('a serverless client', async () => {
+    await using althing = await open('memory:', { serverless: none('ServerlessOptions') })
+    const one = althing.workflows.open('a', (run) => run.step('one', () => 1, none('WorkflowStepOptions')))
+    const { id } = await one.start(null)
+    await althing.work({ ...none('WorkOptions'), timeout: '1m' })
+    expect(await one.result(id)).toBe(1)
+    const route = althing.workRoute({
+      ...none('WorkRouteOptions'),
+      secret: 'sixteen characters',
+      timeout: '1m',
+    })
+    expect((await route(new Request('http://127.0.0.1/work'))).status).toBe(401)
+  })
+
   test('the test kit of sagas', () => testSaga(({ sleep }) => sleep('1d'), none('SagaTestOptions')))
 
   test('the test kit of workflows', () =>
@@ -702,7 +716,10 @@ test('the AI SDK', async () => {
     ).toBe('hi')
   }
   const answer: Parameters<typeof durableStream>[2] = (durable) =>
-    streamText({ ...durable({ model }, none('CallLimits')), prompt: '?' }).toUIMessageStream()
+    streamText({
+      ...durable({ model }, { modelStep: undefined, toolSteps: undefined }),
+      prompt: '?',
+    }).toUIMessageStream()
   const options = { ...none('DurableStreamOptions'), live: althing.bus.live<never>('answer') }
   await althing.workflows.open('stream', (workflow) => durableStream(workflow, options, answer)).run(null)
   const chat = openChat(althing, 'chat', { ...none('ChatOptions'), answer: ({ durable }) => answer(durable) })

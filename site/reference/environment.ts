@@ -57,6 +57,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     NEXT_RUNTIME: 'Set by Next.js. A mounted console then leaves compression to it.',
     NODE_OPTIONS: 'Althing respects a heap limit that is set here.',
     PATH: 'Where to find commands. Script health checks inherit only this variable.',
+    PORT: '`althing workflows check` sets it to 0, so that the application which it loads takes a free port.',
     SystemRoot: 'On Windows, where to find `taskkill`, which ends child processes.',
   },
 }
@@ -69,6 +70,7 @@ const warningCodes = [
   'ALTHING_DATE_AS_TEXT',
   'ALTHING_LOGGER',
   'ALTHING_NO_EFFECT',
+  'ALTHING_SERVERLESS',
   'ALTHING_UNKNOWN_OPTION',
   'ALTHING_UNROUTABLE_ADDRESS',
 ]

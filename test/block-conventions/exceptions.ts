@@ -40,6 +40,7 @@ export const exceptions = {
       'BusService.exchange',
       'BusService.live',
       'IdService.segment',
+      'ResilienceService.budget',
       'ResilienceService.limit',
       'ResilienceService.policy',
       'TopicService.events',

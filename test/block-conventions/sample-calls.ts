@@ -62,6 +62,7 @@ const handles: Record<string, (althing: Althing) => unknown> = {
     return await queues.open('a').receive()
   },
   Policy: ({ resilience }) => resilience.policy('a', {}),
+  Budget: ({ resilience }) => resilience.budget('a', { tokens: 10 }),
   CallLimit: ({ resilience }) => resilience.limit('a', { calls: 1, every: '1s' }),
   ServiceClient: ({ calls }) => calls.to('a'),
   Sessions: ({ sessions }) => sessions.open('a', { state: () => 0, receive: nothing }),
@@ -92,6 +93,7 @@ const leadingArguments: Record<string, readonly unknown[]> = {
 }
 
 const neededOptions: Record<string, object> = {
+  'Althing.workRoute': { secret: 'sixteen characters' },
   'ActorService.open': { state: {}, methods: { nothing } },
   'ComputeService.mapReduce': { input: ['a'] },
   'CronService.schedule': { name: 'a', every: '1h', run: nothing },

@@ -6,6 +6,7 @@ import { isOperation, lastName } from './value-flow.ts'
  * block, layer or file, and the variable that holds the value there. The value itself still comes from the code.
  */
 export const distantDefaults: Readonly<Record<string, readonly string[]>> = {
+  'run-rules abortsOnCancel': ['WorkflowOptions.abortOnCancel'],
   'actors beatsMs': ['ActorHostOptions.linger'],
   'actors callMs': ['ActorCallOptions.timeoutMs'],
   'actors defaultPartitions': ['ActorsOptions.partitions'],
