@@ -47,7 +47,7 @@ export async function startProviders() {
         remove: () => listeners.delete(id),
       }
     },
-    close: () => void server.close().closeAllConnections(),
+    close: () => server.close().closeAllConnections(),
   }
 }
 

@@ -200,6 +200,12 @@ async function serverOnAlthing({ onEnd, ...app }: App): Promise<Server> {
         return start()
       })
     },
-    close: async () => await (await current).althing.close().finally(() => store.close()),
+    async close() {
+      try {
+        await (await current).althing.close()
+      } finally {
+        await store.close()
+      }
+    },
   }
 }

@@ -92,7 +92,8 @@ export class PageStream implements PassWatcher {
     const [error, kind] = [thrownBy(thrown), failureKind(thrown)]
     let text = usualErrorText
     try {
-      text = String(this.#onError?.(error, { state, kind }) ?? text)
+      const own: unknown = this.#onError?.(error, { state, kind })
+      if (typeof own === 'string') text = own
     } catch {
       // The page must hear of the trouble all the same.
     }
