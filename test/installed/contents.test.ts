@@ -7,6 +7,7 @@ import { run } from './user-folder.ts'
 const allowed = [
   /^(package\.json|README\.md|README\.zh-CN\.md|CHANGELOG\.md|llms\.txt)$/,
   /^dist\/chunks\/([\w-]+\.cjs(\.map)?|licenses\.txt)$/,
+  /^dist\/chunks\/src-frameworks-(langgraph|openai-agents)-[\w-]+\.mjs$/,
   /^dist\/(console|lab|wall)\/licenses\.txt$/,
   /^dist\/src\/.*(\.d\.ts|index\.d\.cts|(index|main)\.c?js|(-worker|-thread)\.js)$/,
   /^dist\/(console|lab|wall|apps\/agora\/page)\/[\w/-]+\.(html|css|js|svg)$/,
@@ -35,7 +36,7 @@ test('it holds only files of the expected kinds, and some of each', async () => 
 
 test('it stays within its size', async () => {
   const sizes = (await packedFiles()).map((file) => statSync(installed('althing', file)).size)
-  expect(statSync(inject('archive')).size).toBeLessThan(5 * megabytes)
+  expect(statSync(inject('archive')).size).toBeLessThan(5.2 * megabytes)
   expect(sizes.reduce((sum, size) => sum + size)).toBeLessThan(17.7 * megabytes)
 })
 
