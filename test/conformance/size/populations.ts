@@ -171,6 +171,7 @@ export const populations: Partial<Record<string, Population | string>> &
     },
   },
   resilience: {
+    aliases: ['budgets'],
     open({ resilience }) {
       const limit = resilience.limit('n', { calls: 1, every: ttl, shared: true })
       return (i) => limit.take(`${i}`)
