@@ -22,8 +22,11 @@ const signs = {
     message: /^(API key (expired|not valid)|Incorrect API key provided)/,
   },
 }
+/** Shops and payment services say these too, about a customer. */
+const commonSigns = /^(billing_error|authentication_error|Insufficient )/
 /** DynamoDB cancels a transaction with a 400, and gives a reason for each item. These pass by themselves. */
 const passingReasons = /^(None|TransactionConflict|ThrottlingError|ProvisionedThroughputExceeded)$/
+const sdkNames = /^(AI_|Gateway\w+Error)/
 const maxBodyChars = 16_384
 const maxParts = 16
 
@@ -36,8 +39,10 @@ export function reportedFailureOf(error: object, readsStatus = true): ReportedFa
   // The numeric `code` of an `Error` need not be HTTP's: RabbitMQ has its own 404.
   const bodies = isError(error) ? parts.slice(1) : parts
   const status = http?.status ?? (readsStatus ? bodies.map(statusOf).find(Boolean) : undefined)
-  const delayMs = http?.retryAfterMs ?? parts.map(delayMsOf).find((ms) => ms > 0)
-  const lacks = lackIn(parts, status)
+  const isOfModel = isOfModelSdk(error) || (readsStatus && !isError(error))
+  const readsBody = readsStatus || isOfModel
+  const delayMs = http?.retryAfterMs ?? (readsBody ? parts.map(delayMsOf).find((ms) => ms > 0) : undefined)
+  const lacks = readsBody ? lackIn(parts, status, isOfModel) : undefined
   return {
     ...http,
     ...(status !== undefined && { status }),
@@ -84,12 +89,23 @@ function delayMsOf({ retryAfterMs, retryDelay, retry_after, retryAfterSeconds }:
   return Number(retryAfterMs) || Number(seconds ?? retry_after ?? retryAfterSeconds) * 1_000
 }
 
-function lackIn(parts: readonly Fields[], status: number | undefined): ReportedFailure['lacks'] {
+/** The AI SDK names its errors, and those of OpenAI's and Anthropic's clients have a request's id beside the body. */
+function isOfModelSdk(error: object): boolean {
+  const hasId = 'requestID' in error || 'request_id' in error
+  return 'lacks' in error || sdkNames.test(String((error as Fields)['name'])) || (hasId && 'error' in error)
+}
+
+function lackIn(
+  parts: readonly Fields[],
+  status: number | undefined,
+  isOfModel: boolean,
+): ReportedFailure['lacks'] {
   const { name, lacks } = parts[0] as Fields
   if (lacks === 'credit' || lacks === 'credentials') return lacks
   // To a payment service, a 402 means a declined card.
-  if (status === 402 && /^(AI_|Gateway\w+Error)/.test(String(name))) return 'credit'
-  const matches = (pattern: RegExp, value: unknown) => typeof value === 'string' && pattern.test(value)
+  if (status === 402 && sdkNames.test(String(name))) return 'credit'
+  const matches = (pattern: RegExp, value: unknown) =>
+    typeof value === 'string' && pattern.test(value) && (isOfModel || !commonSigns.test(value))
   return (['credit', 'credentials'] as const).find((lack) =>
     parts.some(
       ({ code, type, reason, message }) =>

@@ -96,3 +96,19 @@ test('the body of a successful response is data', () => {
   const response = { status: 200, statusText: 'OK', config: {}, headers: {}, data: { code: 500 } }
   expect(judgeFailure(response).status).toBeUndefined()
 })
+
+test.each([
+  { status: 422, message: 'Insufficient credits for this booking' },
+  { status: 402, code: 'billing_error' },
+  { status: 402, type: 'authentication_error' },
+])("a shop's refusal %j is final", (fields) => {
+  const error = Object.assign(new Error('refused'), fields)
+  for (const compatibility of ['0.6', '0.7'] as const)
+    expect(judgeFailure(error, { compatibility }).action).toBe('fail')
+})
+
+test("a delay in the body of another service's error counts from 0.7 on", () => {
+  const error = Object.assign(new Error('busy'), { status: 503, data: { retry_after: 60 } })
+  expect(wishFor({ compatibility: '0.6' }, error)).toEqual({})
+  expect(wishFor(newest, error)).toEqual({ minDelayMs: 60_000 })
+})
