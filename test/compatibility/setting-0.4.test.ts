@@ -106,7 +106,7 @@ test('an ignored duration warns, and names the setting', async () => {
   using warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
   await using althing = await open('memory:')
   createMemoryCache({ world: althing.world }).set('a', 1, { idle: '1s' })
-  expect(warn).toHaveBeenCalledWith(expect.stringMatching(/^idle .*'0.6'/), expect.anything())
+  expect(warn).toHaveBeenCalledWith(expect.stringMatching(/^idle .*'0.7'/), expect.anything())
 })
 
 test('a test double of `restart` needs no dry run', () => {

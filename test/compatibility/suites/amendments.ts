@@ -6,6 +6,7 @@ type Amendment = readonly [file: string, released: string, current: string]
 
 /** Text for people, which may change. */
 const wording: readonly Amendment[] = [
+  ['setting-0.4.test.ts', "/^idle .*'0.6'/", "/^idle .*'0.7'/"],
   ['files/files.test.ts', 'but counts 1 and 3', 'but its quota counters say 1 and 3'],
   ['gateway-server.test.ts', 'no rule fits', 'no rule matches'],
   ['gateway-replies.test.ts', 'the head of the reply is over', 'the response headers exceed'],
