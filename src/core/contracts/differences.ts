@@ -789,11 +789,20 @@ export const differences = {
     before: "The AI SDK's global telemetry reports the calls of `durable` again at each replay.",
     after: "`durable` also sets the AI SDK's telemetry, which then reports each real call once.",
   },
+  'late-tools': {
+    since: '0.7',
+    blocks: ['workflows'],
+    before:
+      'Tools and models from `prepareCall` are no steps. A copy of a tool of `durable` must call its `execute`, which waits for the approval.',
+    after:
+      'Tools and models from `prepareCall` are steps. A tool that is changed or added after `durable` gets its approval before it runs.',
+  },
   'sdk-failures': {
     since: '0.7',
     blocks: ['queues', 'workflows', 'actors', 'compute', 'cron', 'transactions', 'resilience'],
     before: "An error without an HTTP status is retried, such as the AI SDK's invalid prompt.",
-    after: "A request that the AI SDK refuses fails at once, and a status in an error's body counts too.",
+    after:
+      "A request that the AI SDK refuses fails at once, and a status or delay in any error's body counts too.",
   },
   'work-leases': {
     since: '0.7',

@@ -36,27 +36,32 @@ export function durableSettings(turn: Turn, settings: SdkSettings, replace: Repl
       : { ...prepared, model: durableModel(turn, prepared.model, tools) }
   }
   const prepareDurableCall: typeof prepareCall = async (call) => {
-    const prepared = await prepareCall?.(call)
-    if (prepared === undefined) return undefined
-    // Version 0.6 ran such tools and models as workflow code, so its histories have no steps for them.
-    const isOlder = turn.pipe === undefined && !turn.workflow.patched('althing/ai prepareCall')
-    return isOlder ? prepared : durableSettings(turn, { ...prepared, prepareCall: undefined }, replace)
+    // The application may wrap what it gets, and a step cannot run inside another.
+    const prepared = await prepareCall?.({
+      ...call,
+      ...(call.model === model && { model: settings.model }),
+      ...(call.tools === ownTools && { tools }),
+    })
+    return prepared && durableSettings(turn, { ...prepared, prepareCall: undefined }, replace)
   }
+  const findsLateTools = turn.pipe !== undefined || turn.pass?.findsLateTools !== false
   const entries = Object.entries(tools ?? {}).map(([name, tool]) => [
     name,
     isDurable(tool) ? tool : replace.tool(name, tool),
   ])
+  const ownTools: ToolSet = Object.fromEntries(entries)
+  const model = durableModel(turn, settings.model, tools)
   // The newer name wins, so the older one leaves room for telemetry that is set beside these settings.
   const field = settings.telemetry === undefined ? 'experimental_telemetry' : 'telemetry'
   const isEnabled = turn.telemetry !== undefined && settings[field]?.isEnabled !== false
   return {
     ...settings,
     ...replace.rest?.(settings),
-    model: durableModel(turn, settings.model, tools),
-    ...(tools && { tools: Object.fromEntries(entries) }),
+    model,
+    ...(tools && { tools: ownTools }),
     ...(toolApproval && { toolApproval: replace.policy(toolApproval, tools) }),
     ...(prepareStep && { prepareStep: prepareDurableStep }),
-    ...(prepareCall && { prepareCall: prepareDurableCall }),
+    ...(prepareCall && findsLateTools && { prepareCall: prepareDurableCall }),
     ...(isEnabled && { [field]: { ...settings[field], integrations: turn.telemetry } }),
   }
 }

@@ -13,6 +13,8 @@ type OnYield = (value: unknown) => void
 
 const workflowMark = Symbol.for('althing.ai.inWorkflow')
 const stepMark = Symbol.for('althing.ai.step')
+/** It survives a copy with `...`, as when an application wraps the tool. */
+export const durableMark = Symbol('althing.ai.durable')
 const durableExecutes = new WeakSet<object>()
 
 /**
@@ -63,7 +65,8 @@ export function durableTool(
     ? (input, options) => withPreliminary((onYield) => run(input, options, onYield))
     : (input, options) => run(input, options)
   durableExecutes.add(execute)
-  return { ...tool, inputSchema: inputs?.schema ?? tool.inputSchema, execute } as Tool
+  const marked = { ...tool, [durableMark]: true }
+  return { ...marked, inputSchema: inputs?.schema ?? tool.inputSchema, execute } as Tool
 }
 
 async function asWorkflowCode(

@@ -37,7 +37,8 @@ export async function modelStep(
       // The application's stream has had this attempt's words, and only a replay takes them back.
       if (pipe !== undefined && failure === undefined) pipe.pass.spoiled += 1
       failure = { error }
-      throw request.abortSignal?.aborted === true && isError(error) ? reject(error) : finalIfRefused(error)
+      const isAborted = request.abortSignal?.aborted === true && (pipe === undefined || isError(error))
+      throw isAborted ? reject(error as Error) : finalIfRefused(error)
     } finally {
       linked.abort()
     }

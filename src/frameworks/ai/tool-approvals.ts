@@ -7,7 +7,7 @@ import { withEffect } from '../../core/block/step-origin.ts'
 import { ifError, invalidArgument } from '../../core/contracts/errors.ts'
 import type { ApprovalAnswer } from './durable-options.ts'
 import { nameOf, type ToolCall } from '../agents/tool-step.ts'
-import { isDurable } from './durable-tools.ts'
+import { durableMark, isDurable } from './durable-tools.ts'
 import { show, type Turn } from './turn.ts'
 
 type Policy = ToolApprovalConfiguration<ToolSet, never>
@@ -25,8 +25,11 @@ export class ToolApprovals {
   /** The calls that got their approval while the SDK asked for it, because their tool might not wait. */
   readonly #approved = new Set<string>()
 
+  readonly #isOlder: boolean
+
   constructor(turn: Turn) {
     this.#turn = turn
+    this.#isOlder = turn.pass?.findsLateTools === false
   }
 
   /**
@@ -34,30 +37,46 @@ export class ToolApprovals {
    * It keeps the rules as its fields, so a copy made with `...` still asks for approvals.
    */
   policy(policy: Policy, tools: ToolSet = {}): Policy {
-    if (typeof policy === 'function') return (question) => this.#decide(question, policy, [question])
-    for (const [toolName, rule] of Object.entries(policy))
-      if (
-        Object.hasOwn(tools, toolName) &&
-        typeof rule !== 'function' &&
-        statusOf(rule).type === 'user-approval'
-      )
-        this.#assertHeard(toolName)
+    const isOwn = (toolName: string): boolean => !this.#isOlder || Object.hasOwn(tools, toolName)
+    const toolOf = ({ toolCall: { toolName }, tools: real }: Question): Tool | undefined =>
+      isOwn(toolName) ? ownOf(real, toolName) : undefined
+    if (typeof policy === 'function')
+      return (question) => this.#decide(question.toolCall, toolOf(question), policy, [question])
+    const fields = Object.fromEntries(
+      Object.entries(policy).map(([name, rule]) => [name, this.#fieldFor(name, rule, ownOf(tools, name))]),
+    )
     const decide = async (question: Question): Promise<ToolApprovalStatus> => {
       const { toolCall, messages, runtimeContext } = question
       const { toolName, toolCallId, input } = toolCall
-      const [rule, tool] = [ownOf(policy, toolName), ownOf(question.tools, toolName)]
+      // The application may have changed a field since.
+      const field = ownOf<Rule<ToolApprovalStatus>>(Object.fromEntries(Object.entries(decide)), toolName)
+      const isGiven = field === ownOf(fields, toolName)
+      const [rule, tool] = [isGiven ? ownOf(policy, toolName) : field, ownOf(question.tools, toolName)]
       const needs = rule === undefined || rule === null ? tool?.needsApproval : undefined
       const context = typeof (rule ?? needs) === 'function' ? await contextOf(question, tool) : undefined
-      if (rule)
-        return await this.#decide(question, rule, [
-          input,
-          { toolCallId, messages, toolContext: context, runtimeContext },
-        ])
+      const given = [input, { toolCallId, messages, toolContext: context, runtimeContext }]
+      if (rule && isOwn(toolName) && (isGiven || !this.#isOlder))
+        return await this.#decide(toolCall, tool, rule, given)
+      if (rule) return typeof rule === 'function' ? await Reflect.apply(rule, undefined, given) : rule
       const isNeeded =
         typeof needs === 'function' ? await needs.call(tool, input, { toolCallId, messages, context }) : needs
       return isNeeded ? 'user-approval' : 'not-applicable'
     }
-    return Object.defineProperties(decide, Object.getOwnPropertyDescriptors(policy))
+    return Object.defineProperties(decide, Object.getOwnPropertyDescriptors(fields))
+  }
+
+  /** In a copy of the policy, the SDK calls this. Older programs expect it to lead to a token there too. */
+  #fieldFor(
+    toolName: string,
+    rule: Rule<ToolApprovalStatus>,
+    tool: Tool | undefined,
+  ): Rule<ToolApprovalStatus> {
+    if (!rule || tool === undefined) return rule
+    if (typeof rule !== 'function' && statusOf(rule).type === 'user-approval') this.#assertHeard(toolName)
+    if (!this.#isOlder) return rule
+    const own = { ...tool, [durableMark]: true }
+    return (input: unknown, options: Pick<Call, 'toolCallId'>) =>
+      this.#decide({ toolName, toolCallId: options.toolCallId, input }, own, rule, [input, options])
   }
 
   /** Replaces a tool's own `needsApproval`. The SDK calls it as a method of the tool that will run. */
@@ -106,12 +125,12 @@ export class ToolApprovals {
   }
 
   async #decide(
-    question: Question,
+    { toolName, toolCallId, input }: ToolCall,
+    tool: Tool | undefined,
     rule: Rule<ToolApprovalStatus>,
     given: unknown[],
   ): Promise<ToolApprovalStatus> {
-    const { toolName, toolCallId, input } = question.toolCall
-    const [call, tool] = [{ toolName, toolCallId, input }, ownOf(question.tools, toolName)]
+    const call = { toolName, toolCallId, input }
     const status = statusOf(await checked(this.#turn, call, rule, given))
     if (status.type === 'denied') {
       const approvalId = `denied ${toolCallId}`
@@ -128,7 +147,7 @@ export class ToolApprovals {
   async #require(call: ToolCall, tool: Tool | undefined, reason?: string): Promise<ToolApprovalStatus> {
     this.#assertHeard(call.toolName)
     this.#asked.set(nameOf(call), reason)
-    if (isDurable(tool)) return 'not-applicable'
+    if (isDurable(tool) || (this.#isOlder && durableMark in Object(tool))) return 'not-applicable'
     const verdict = await this.#verdictFor(call)
     if (!verdict.approved) return { type: 'denied', reason: verdict.reason }
     this.#approved.add(nameOf(call))

@@ -157,6 +157,11 @@ export class FunctionPass {
     return step && this.#failure && { state: 'retrying', ...this.#failure, retryAtMs: step.dueMs }
   }
 
+  /** A run keeps the rule that it began with, since its history depends on it. */
+  get findsLateTools(): boolean {
+    return this.#execution.rules.findsLateTools
+  }
+
   async #watched(run: () => unknown, isLeaf: boolean): Promise<unknown> {
     try {
       return await run()
@@ -174,7 +179,9 @@ export class FunctionPass {
     this.#open.add(scope)
     scopes.hold()
     try {
-      return (result = scopes.runHeld(scope, run))
+      const returned = scopes.runHeld(scope, run)
+      // A subclass may do its work in `then`, so that is called only once.
+      return (result = returned instanceof Promise ? Promise.resolve(returned) : returned)
     } finally {
       if (result instanceof Promise) result.then(close, close)
       else close()

@@ -29,6 +29,7 @@ function resolve(setting: { readonly compatibility: Compatibility }) {
     hasOwnTurns: !keeps(setting, 'helper-errors'),
     probesWaits: !keeps(setting, 'abandoned-waits'),
     reportsStoppedSteps: !keeps(setting, 'stopped-steps'),
+    findsLateTools: !keeps(setting, 'late-tools'),
     joinsChildren: !keeps(setting, 'child-joins'),
     followsDeploys: !keeps(setting, 'workflow-deploys'),
     usualKeepMs: (keeps(setting, 'workflow-retention') ? 1 : 7) * 86_400_000,
