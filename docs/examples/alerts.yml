@@ -260,18 +260,18 @@ groups:
           description: 'Run althing workflows list to see the errors. Until a transaction ends, the databases and services that take part in it may keep holding locks.'
           runbook_url: 'docs/operations/runbook.md#althingtransactionsfailing'
       - alert: AlthingWorkflowsFailed
-        expr: max by (cluster, name) (althing_workflows_failed{cause="exhausted"}) > 0
+        expr: max by (cluster, workflow) (althing_workflow_failed_runs{cause="exhausted"}) > 0
         labels: { severity: ticket }
         annotations:
-          summary: '{{ $value }} runs of {{ $labels.name }} have failed, because a step used up its attempts or its time'
-          description: 'Run althing workflows search --state failed --name {{ $labels.name }}. Fix the cause, then resume or cancel each run.'
+          summary: '{{ $value }} runs of {{ $labels.workflow }} have failed, because a step used up its attempts or its time'
+          description: 'Run althing workflows search --state failed --name {{ $labels.workflow }}. Fix the cause, then resume or cancel each run.'
           runbook_url: 'docs/operations/runbook.md#althingworkflowsfailed'
       - alert: AlthingWorkflowFailedRecently
-        expr: min by (cluster, name) (time() - althing_workflow_failed_timestamp_seconds) < 86400
+        expr: min by (cluster, workflow) (time() - althing_workflow_failed_timestamp_seconds) < 86400
         labels: { severity: ticket }
         annotations:
-          summary: 'A run of {{ $labels.name }} has failed within the last day'
-          description: 'Run althing workflows search --state failed --name {{ $labels.name }} --ended-within 1d. If a refusal such as a declined card is routine, catch it and return a result.'
+          summary: 'A run of {{ $labels.workflow }} has failed within the last day'
+          description: 'Run althing workflows search --state failed --name {{ $labels.workflow }} --ended-within 1d. If a refusal such as a declined card is routine, catch it and return a result.'
           runbook_url: 'docs/operations/runbook.md#althingworkflowfailedrecently'
       - alert: AlthingJobsWait
         expr: max by (cluster, queue) (time() - althing_queue_due_timestamp_seconds) > 900

@@ -342,23 +342,23 @@ export const readyRules: readonly AlertRule[] = [
   },
   {
     name: 'AlthingWorkflowsFailed',
-    metric: 'althing_workflows_failed',
+    metric: 'althing_workflow_failed_runs',
     where: { cause: 'exhausted' },
-    by: ['name'],
+    by: ['workflow'],
     above: 0,
-    summary: '{value} runs of {name} have failed, because a step used up its attempts or its time',
+    summary: '{value} runs of {workflow} have failed, because a step used up its attempts or its time',
     advice:
-      'Run althing workflows search --state failed --name {name}. Fix the cause, then resume or cancel each run.',
+      'Run althing workflows search --state failed --name {workflow}. Fix the cause, then resume or cancel each run.',
   },
   {
     name: 'AlthingWorkflowFailedRecently',
     metric: 'althing_workflow_failed_timestamp_seconds',
     measure: 'age',
-    by: ['name'],
+    by: ['workflow'],
     below: day,
-    summary: 'A run of {name} has failed within the last day',
+    summary: 'A run of {workflow} has failed within the last day',
     advice:
-      'Run althing workflows search --state failed --name {name} --ended-within 1d. If a refusal such as a declined card is routine, catch it and return a result.',
+      'Run althing workflows search --state failed --name {workflow} --ended-within 1d. If a refusal such as a declined card is routine, catch it and return a result.',
   },
   {
     name: 'AlthingJobsWait',

@@ -26,7 +26,9 @@ test('the built-in rules find failing steps and failed runs', () =>
       return readyRules.flatMap((rule) =>
         new AlertReadings(planRule(rule))
           .read(samples, app.world.clock.wallMs() + laterMs)
-          .flatMap(({ state, labels }) => (state === 'bad' ? `${rule.name} ${labels['name']}` : [])),
+          .flatMap(({ state, labels }) =>
+            state === 'bad' ? `${rule.name} ${labels['workflow'] ?? labels['name']}` : [],
+          ),
       )
     }
     const [limited] = [await start('limited', 503, 1), await start('declined', 402), await start('down', 503)]

@@ -71,11 +71,11 @@ export const plugin = blockMetrics({
       'Unfinished sagas and transactions, by state: open (all of them), failing, or parked (stopped by an error, until it passes or an operator acts)',
       (transactions) => byField(transactions, ['open', 'failing', 'parked']),
     ],
-    'workflows_failed{name,cause}': [
+    'workflow_failed_runs{workflow,cause}': [
       'Failed runs that nobody has resumed or cancelled, among the 100 that expire last: exhausted (a step reached its limit), or rejected (by the code or a final HTTP error)',
       (readings) => byField(readings, ['exhausted', 'rejected']),
     ],
-    'workflow_failed_timestamp_seconds{name}': [
+    'workflow_failed_timestamp_seconds{workflow}': [
       'When the latest of those failed runs ended',
       (readings) =>
         readings.map(({ name, lastFailedMs }) => [name, lastFailedMs && lastFailedMs / 1_000] as const),
