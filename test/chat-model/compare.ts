@@ -45,12 +45,13 @@ function compare(seen: Observed, alone: Observed, fault: Fault | undefined): voi
     (mayRepeat ? [...new Set(list)] : [...list]).sort()
   // A page stops reading at an error, so it may or may not have the title. With the server's id, it has an empty answer.
   const hasError = alone.pages.some(({ error }) => error !== undefined)
+  const certain = (messages: UIMessage[]) =>
+    messages.map((message) => ({
+      ...message,
+      parts: message.parts.filter(({ type }) => !hasError || type !== 'data-title'),
+    }))
   const comparable = (messages: UIMessage[]) =>
-    messages
-      .map((message) => ({
-        ...message,
-        parts: message.parts.filter(({ type }) => !hasError || type !== 'data-title'),
-      }))
+    certain(messages)
       .map(normal)
       .filter(({ parts }) => !hasError || parts.length > 0)
   const pagesOf = ({ pages }: Observed) =>
@@ -63,7 +64,7 @@ function compare(seen: Observed, alone: Observed, fault: Fault | undefined): voi
   // Wherever the SDK saves what its page shows, the ids must agree too.
   for (const [at, { messages, saved }] of seen.pages.entries())
     if (isDeepStrictEqual(alone.pages[at]?.saved, alone.pages[at]?.messages))
-      assert.deepEqual(saved, messages, 'the saved messages')
+      assert.deepEqual(certain(saved), certain(messages), 'the saved messages')
   const mayAskAgain = fault !== undefined && fault.kind !== 'deploy'
   assert.deepEqual(
     counted(seen.prompts.map(normalPrompt), mayAskAgain),

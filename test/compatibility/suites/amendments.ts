@@ -101,6 +101,14 @@ const setups: readonly Amendment[] = [
   ['processes/access.test.ts', 'const asShop =', 'await pause(1_100); const asShop ='],
   // The first failing seed depends on every message of a client. Its second fault is still a crash.
   ['documented-examples/start.ts', '.* POST bank/', '.* crashes/'],
+  // The test needs a setting that no release knows.
+  ['workflows/settings.test.ts', "'0.7'", "'0.99'"],
+  // The counts are reached through a symbol, of which the build has its own.
+  [
+    'run-search-cases.test-support.ts',
+    'althing.workflows[engine]',
+    "althing.workflows[Object.getOwnPropertySymbols(althing.workflows).find(({ description }) => description === 'engine')]",
+  ],
   // Tests compare the reported version with this constant.
   ['core/base/version.ts', 'version: string = ', `version: string = '${version}' // `],
   // Skips were reached through a private registry.
