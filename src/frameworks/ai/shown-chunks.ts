@@ -7,7 +7,7 @@ interface Entry {
   readonly chunk: Chunk
   /** How many steps had finished before it. */
   readonly step: number
-  /** How much of it this pass has made again: characters of a delta, or else 1. */
+  /** How much of it this pass has made again: characters of a delta that has any, or else 1. */
   matched: number
 }
 
@@ -62,6 +62,10 @@ export class ShownChunks {
     const entries = this.#byKey.get(keyOf(chunk, step)) ?? []
     const text = textOf(chunk)
     const isWhole = step < this.#openStep
+    // An empty delta carries metadata, such as the signature of a thought.
+    const empty =
+      text === '' ? entries.find((each) => each.matched === 0 && textOf(each.chunk) === '') : undefined
+    if (empty !== undefined) return void (empty.matched = 1)
     if (text !== undefined) {
       const rest = text.slice(consume(entries, text.length))
       const isClosed = this.#byKey.has(
@@ -88,7 +92,7 @@ export class ShownChunks {
       const { chunk, step, matched } = entry
       const isStart = chunk.type === 'start' || (chunk.type === 'start-step' && step === from)
       const text = textOf(chunk)
-      if (step < from || isStart || isData(chunk) || matched >= (text?.length ?? 1)) return entry
+      if (step < from || isStart || isData(chunk) || matched >= (text?.length || 1)) return entry
       return matched === 0 ? [] : { ...entry, chunk: withText(chunk, (text as string).slice(0, matched)) }
     })
     this.#index()
@@ -147,7 +151,7 @@ function keyOf(chunk: Chunk, step: number): string {
 function consume(entries: readonly Entry[], length: number): number {
   let left = length
   for (const entry of entries) {
-    const taken = Math.min(left, (textOf(entry.chunk) as string).length - entry.matched)
+    const taken = Math.min(left, Math.max(0, (textOf(entry.chunk) as string).length - entry.matched))
     entry.matched += taken
     if ((left -= taken) === 0) break
   }
