@@ -79,7 +79,7 @@ test.skipIf(postgresUnavailable() !== undefined)('the tutorial does what it says
   paste(codeOf(8)[0])
   const refused = await shell([check]).catch((error) => error)
   expect(refused.code).toBe(1)
-  expect(refused.stdout).toMatch(/\b2\b[^]*confirm/)
+  expect(refused.stdout).toMatch(/asks for "confirm".*\n  2\n/)
   paste(codeOf(8)[1])
   await shell([check])
   await onPostgres.stop()
