@@ -10,7 +10,7 @@ import { assertComplete, packedResult, partsOf, storedReply, unpackedResult } fr
 import { type ModelAttempt, modelStep } from './model-step.ts'
 import { ModelStream, type PartReader } from './model-stream.ts'
 import { type Pipe, type Turn, writeFitting } from './turn.ts'
-import { uiChunksOf } from './ui-chunks.ts'
+import { UiChunks } from './ui-chunks.ts'
 
 interface Caller {
   readonly turn: Turn
@@ -129,17 +129,10 @@ function shown(
     live.produce(
       step,
       async ({ write, signal }) => {
-        let parts: ReadableStreamDefaultController<Part> | undefined
-        const stream = new ReadableStream<Part>({ start: (controller) => void (parts = controller) })
-        const show = async (): Promise<void> => {
-          // An error chunk would end the client's response, which a retry has to continue.
-          for await (const chunk of uiChunksOf(model, stream, request, tools))
-            if (chunk.type !== 'error') writeFitting(write, chunk)
-        }
+        const ui = new UiChunks((chunk) => writeFitting(write, chunk))
         const sent = { ...request, abortSignal: anySignal([signal, request.abortSignal]) }
-        const onPart = (part: Part): void => (part.type === 'raw' ? undefined : parts?.enqueue(part))
-        const called = call(step, sent, onPart).then((reply) => (parts?.close(), reply))
-        return (await Promise.all([called, show()]))[0]
+        const called = call(step, sent, (part) => ui.add(part)).then((reply) => (ui.end(), reply))
+        return (await Promise.all([called, ui.show(model, request, tools)]))[0]
       },
       { append: true },
     )
