@@ -16,7 +16,7 @@ export function compatibilityReference(): string {
 }
 
 /** Without a setting, a program behaves as in 0.4. */
-function needsSetting({ since, isDefault }: DifferenceRow): boolean {
+export function needsSetting({ since, isDefault }: DifferenceRow): boolean {
   return isAtLeast(since, '0.5') && !isDefault
 }
 
