@@ -47,6 +47,8 @@ export interface Request {
   readonly afterFailure?: ((error: unknown, isStopped: boolean) => Request | undefined) | undefined
   /** For a tell with a key: the request that only consumes it, because a call has done its work. */
   readonly asRepeat?: (() => Request) | undefined
+  /** For a timer: called when it has to wait for another method of its actor, or for a slow `wake`. */
+  readonly waits?: (() => void) | undefined
   /** For a tell: how many tells in a row have carried its trace. */
   readonly hops?: number | undefined
   /** Its span, if the caller is traced. */

@@ -24,6 +24,7 @@ export class Mailboxes {
     const nowMs = this.#count(1)
     const mailbox = (actor.mailbox ??= [])
     const waiting = mailbox.push(request) - 1
+    if (actor.attempt !== undefined) request.waits?.()
     if (waiting === watchedLength && !this.#backlogs.has(actor))
       this.#backlogs.set(actor, new Backlog(this.#place))
     const backlog = this.#backlogs.get(actor)

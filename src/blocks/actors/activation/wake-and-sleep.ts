@@ -67,8 +67,10 @@ function runWake(silo: Silo, actor: Activation): void {
   } catch (error) {
     return failed(error)
   }
-  if (isThenable(memory)) silo.attempts.timed(actor, memory).then(awoke, failed)
-  else awoke(memory)
+  if (!isThenable(memory)) return awoke(memory)
+  silo.attempts.timed(actor, memory).then(awoke, failed)
+  if (actor.mailbox?.some(({ waits }) => waits !== undefined) === true)
+    silo.world.timers.immediate(() => actor.mailbox?.forEach(({ waits }) => waits?.()))
 }
 
 /** Finishes a large call that was interrupted after its commit, and loads the actor again. */

@@ -20,7 +20,7 @@ export interface Delivery {
   readonly partition: Partition
   /** It must not start any more. */
   readonly isWithdrawn: () => boolean
-  /** Its method waits for something other than this host. */
+  /** It waits for its actor, or its method waits for something other than this host. */
   readonly waits: () => void
   /** Its key has been deleted. */
   readonly done: () => void

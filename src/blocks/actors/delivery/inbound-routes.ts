@@ -103,6 +103,7 @@ function requestOf(
     key,
     keepsKey: true,
     asRepeat,
+    waits: isTimer === true ? delivery.waits : undefined,
     isRepeat: false,
     mailKey,
     hops,

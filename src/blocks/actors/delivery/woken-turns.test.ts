@@ -112,6 +112,37 @@ test('timers whose methods wait leave room for the others', () =>
     expect(seen.waiting).toBe(700)
   }))
 
+test.each(['another method', 'a slow wake'])('timers that wait for %s leave room for the others', (cause) =>
+  simulate(async (app) => {
+    const { clock } = app.world
+    const [ids, dueMs] = [idsOf(1_200), Math.ceil(clock.wallMs()) + 20_000]
+    const slow = () => sleep(app.world, 40_000)
+    const seen = { isWakeSlow: false, lateMs: [] as number[] }
+    const agents = new ActorService(app).open('agents', {
+      state: {},
+      partitions: 8,
+      targets: [new TransactionService(app).open('turn')],
+      wake: ({ id }) => (seen.isWakeSlow && id !== 'idle' ? slow() : undefined),
+      methods: {
+        rest: (self, at: number) => self.timers.set('act', { at }),
+        act: () => void seen.lateMs.push(clock.wallMs() - dueMs),
+        slow,
+      },
+    })
+    const host = await agents.host()
+    await Promise.all(ids.map((id) => agents.call(id, 'rest', dueMs - 100)))
+    await agents.call('idle', 'rest', dueMs)
+    await host.close()
+    seen.isWakeSlow = cause === 'a slow wake'
+    await agents.host()
+    if (!seen.isWakeSlow) await Promise.all(ids.map((id) => agents.tell(id, 'slow')))
+    await sleep(app.world, dueMs + 500 - clock.wallMs())
+    expect(seen.lateMs).toHaveLength(1)
+    await sleep(app.world, 45_000)
+    expect(seen.lateMs).toHaveLength(1_201)
+  }),
+)
+
 test('a full worker slows timers down only in a process that is never idle, and never stops them', () => {
   const state = { nowMs: 0, idleMs: 0, isBusy: true }
   const clock = { monotonicMs: () => state.nowMs, wallMs: () => 0, idleMs: () => state.idleMs }
