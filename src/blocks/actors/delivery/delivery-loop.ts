@@ -14,6 +14,7 @@ import type { Partition } from '../placement/partition.ts'
 import type { HomeLink } from '../storage/home-link.ts'
 import { type PartitionStore, readInGroups } from '../storage/partition-store.ts'
 import { DeliveryQueue, type Letter, type Pass } from './delivery-queue.ts'
+import { withEndingsInTurn } from './direct-endings.ts'
 import type { TimerWindow } from './timer-window.ts'
 import { UpcomingTimers } from './upcoming-timers.ts'
 
@@ -172,8 +173,12 @@ export class DeliveryLoop {
     if (kvs === undefined || !queue.partition.store.isOrdered) return false
     const skipped = new Set<string>()
     queue.forgetDone()
-    for (const kv of kvs) if (!queue.taken.has(kv.key)) this.#take(queue, skipped, kv)
+    for (const kv of this.#inTurn(kvs)) if (!queue.taken.has(kv.key)) this.#take(queue, skipped, kv)
     return true
+  }
+
+  #inTurn(kvs: readonly KeyValue[]): readonly KeyValue[] {
+    return this.#tray === 'mail' ? withEndingsInTurn(kvs) : kvs
   }
 
   /** False if the queue must be read. */
@@ -283,7 +288,7 @@ export class DeliveryLoop {
       const [reply, pass] = [replies[index], queue.pass]
       if (reply?.op !== 'range' || pass === undefined || !this.#mayDeliver(queue)) continue
       if (pass.revision === undefined) queue.completeAt = revision
-      const hasMore = this.#takePage(queue, pass, reply.kvs) && reply.more
+      const hasMore = this.#takePage(queue, pass, this.#inTurn(reply.kvs)) && reply.more
       pass.revision ??= revision
       if (!hasMore) queue.pass = undefined
     }
@@ -329,7 +334,7 @@ export class DeliveryLoop {
         if (waitMs > 0) this.#awaitUpcoming(queue, queue.upcoming, waitMs)
         return false
       }
-      pass.next = `${kv.key}\0`
+      if (kv.key >= pass.next) pass.next = `${kv.key}\0`
       if (kv.modRevision > (pass.revision ?? Infinity)) queue.isDirty = true
       else if (!queue.taken.has(kv.key)) this.#take(queue, pass.skipped, kv)
     }

@@ -7,6 +7,7 @@ import { builtIn } from '../actor-parts.ts'
 import { Teller } from '../calling/teller.ts'
 import type { Silo } from '../hosting/silo.ts'
 import { messageJson } from '../wire.ts'
+import { orderOfDirectEnding } from './direct-endings.ts'
 import { hookOf } from './starts.ts'
 
 /** Turns the endings of owned work into tells. A type that owns no work runs no hook. */
@@ -14,6 +15,7 @@ export class EndingHooks {
   readonly #silo: Silo
   readonly #heard = new Set<WorkPort>()
   #teller: Teller | undefined
+  #mailed = 0
 
   constructor(silo: Silo) {
     this.#silo = silo
@@ -50,7 +52,8 @@ export class EndingHooks {
     const tell = tellOf(notice, 0)
     if (tell === undefined || view.homes !== undefined || store.capabilities.sharded === true)
       return undefined
-    const key = kind.keys.of('mail', this.#silo.partitionOf(tell.record.id), tell.order)
+    const order = orderOfDirectEnding(notice, ++this.#mailed)
+    const key = kind.keys.of('mail', this.#silo.partitionOf(tell.record.id), order)
     const value = Buffer.from(messageJson('input', tell.record, kind.dialect))
     if (value.length > limits.valueBytesMax) return undefined
     return { compare: [isAbsent(kind.keys.homes)], then: [{ op: 'put', key, value }] }

@@ -143,6 +143,35 @@ test.each(['another method', 'a slow wake'])('timers that wait for %s leave room
   }),
 )
 
+test('a backlog of endings reaches the next host in order, each after the tell that preceded it', () =>
+  simulate(async (app) => {
+    const heard: string[] = []
+    const turns = new TransactionService(app).open('turn', (run) => run.waitFor('end'))
+    const agents = new ActorService(app).open('agents', {
+      state: {},
+      targets: [turns],
+      methods: {
+        start: (self, id: string) => self.startWorkflow(turns, null, { id, onEnd: 'remember' }),
+        slow: () => sleep(app.world, 10_000),
+        progress: (_self, id: string) => void heard.push(`progress ${id}`),
+        remember: (_self, { id }: { id: string }) => void heard.push(`end ${id}`),
+      },
+    })
+    const [host, ids] = [await agents.host(), idsOf(10)]
+    for (const id of ids) await agents.call('ada', 'start', id)
+    const slow = agents.call('ada', 'slow')
+    for (const id of ids) {
+      await agents.tell('ada', 'progress', id)
+      await turns.signal(id, 'end')
+      await turns.result(id)
+    }
+    await Promise.all([host.close(), slow])
+    expect(heard).toEqual([])
+    await agents.host()
+    await sleep(app.world, 3_000)
+    expect(heard).toEqual(ids.flatMap((id) => [`progress ${id}`, `end ${id}`]))
+  }))
+
 test('a full worker slows timers down only in a process that is never idle, and never stops them', () => {
   const state = { nowMs: 0, idleMs: 0, isBusy: true }
   const clock = { monotonicMs: () => state.nowMs, wallMs: () => 0, idleMs: () => state.idleMs }
