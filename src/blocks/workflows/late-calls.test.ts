@@ -25,6 +25,33 @@ test('a call after a timer, beside a running step, is no nested call, and a repl
   expect(await runs.run(null)).toEqual([1, 'slow'])
 })
 
+test('a replay waits for a call after a timer, and parks the run at once if a deploy has removed it', async () => {
+  const workflows = await opened()
+  const define = (hasLateCall: boolean) =>
+    workflows.open(
+      'run',
+      async (workflow) => {
+        await workflow.step('first', () => 1)
+        if (hasLateCall) await sleep(20).then(() => workflow.step('late', () => 2))
+        workflow.setState('waiting')
+        return await workflow.waitFor('go')
+      },
+      { concurrency: 1, replace: true },
+    )
+  const runs = define(true)
+  for (const id of ['kept', 'changed']) {
+    await runs.start(null, { id })
+    await expect.poll(() => runs.state(id)).toBe('waiting')
+  }
+  await runs.signal('kept', 'go', 3)
+  expect(await runs.result('kept')).toBe(3)
+
+  await define(false).signal('changed', 'go')
+  await expect
+    .poll(async () => (await runs.status('changed')).parked)
+    .toContain('the history has step "late"')
+})
+
 test('a nested call names its own step, whatever runs beside it', async () => {
   const [workflows, never] = [await opened(), createDeferred<void>()]
   const runs = workflows.open('run', (workflow) =>

@@ -144,9 +144,21 @@ export class Calls {
     const step = pass.enclosingStep()
     // The function also goes on outside its turn after `pointOfNoReturn`.
     if (step === undefined)
-      return scheduler.isFunctionsTurn || record.isFinal === true ? {} : { isLate: true }
+      return scheduler.isFunctionsTurn || record.isFinal === true || !this.#marksLateCall
+        ? {}
+        : { isLate: true }
     if (record.isFinal === true || scheduler.isFunctionsTurn) return { within: [step] }
     throw reject(limitError(refusal('invalid-argument', nestedCall(name, [step]))))
+  }
+
+  /**
+   * If a deploy removes a marked call, each replay holds its worker for a minute before it parks the run. Release 0.6
+   * parked it at once, so its runs mark only the calls that it could not replay: those beside an open step or wait.
+   */
+  get #marksLateCall(): boolean {
+    const { record, rules, pass } = this.#execution
+    if (rules.followsDeploys || pass.watchers.size > 0) return true
+    return record.steps.findLast(({ state }) => state === 'open') !== undefined
   }
 
   /** Older runs pay for no scopes. A call outside the function's turn probably comes from one of the running steps. */
