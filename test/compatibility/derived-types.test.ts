@@ -1,4 +1,4 @@
-// Programs of 0.4 and 0.5 that `types.test.ts` cannot judge: they bring their own fields, or derive types from ours.
+// Programs of 0.4 to 0.6 that `types.test.ts` cannot judge: they bring their own fields, or derive types from ours.
 // The compiler checks this file, and the tests show that the programs also run.
 import type { Pool } from 'pg'
 import { expect, expectTypeOf, test, vi } from 'vitest'
@@ -62,6 +62,21 @@ test("a status's `kind` has the five values of 0.5, and `WorkflowKind` adds `wor
   type Of05 = 'saga' | 'choreography' | '2pc' | '3pc' | 'tcc'
   expectTypeOf<WorkflowStatus['kind']>().toEqualTypeOf<Of05>()
   expectTypeOf<WorkflowKind>().toEqualTypeOf<Of05 | 'workflow'>()
+})
+
+test("the result of a workflow's `start` can be passed as a record of fields", async () => {
+  await using althing = await open('memory:', { compatibility: '0.6' })
+  const fields: Record<string, string | boolean> = await althing.workflows.open('order').start(1, { id: '7' })
+  expect(fields).toEqual({ id: '7', isNew: true })
+})
+
+test('`skip` returns a boolean for options that have no type', async () => {
+  await using althing = await open('memory:', { compatibility: '0.6' })
+  const orders = althing.workflows.open('order')
+  await orders.start(1, { id: '7' })
+  const skipped: boolean = await orders.skip('7', JSON.parse('{}'))
+  expect(skipped).toBe(false)
+  expect((await orders.skip('7', { dryRun: true })).applies).toBe(false)
 })
 
 test('a wrapper of open may read its URL, or pass a pool', async () => {

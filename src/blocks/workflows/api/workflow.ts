@@ -493,16 +493,21 @@ export class Workflow<Input = unknown, Result = unknown> {
     return await this.#rerunning(id, options, (path) => retry(this.#parts, path, options))
   }
 
-  /** Returns what a skip would do, and changes nothing. */
-  skip<Plan extends SkipPlan>(
-    id: string,
-    options: CallOptions & { readonly step?: string; readonly result?: unknown; readonly dryRun: true },
-  ): Promise<Plan> // Generic, as for `restart`.
   /**
    * Marks the parked step or compensation as done by hand. With `step`, it marks that unfinished step, which
    * then returns `result`. If the code no longer matches the history, the workflow continues without the missing
    * steps, and runs any new ones: try `dryRun` first. Returns false if there is nothing to skip.
    */
+  skip(
+    id: string,
+    options?: CallOptions & { readonly step?: string; readonly result?: unknown; readonly dryRun?: false },
+  ): Promise<boolean> // First, so that options of the type `any` get this result.
+  /** Returns what a skip would do, and changes nothing. */
+  skip<Plan extends SkipPlan>(
+    id: string,
+    options: CallOptions & { readonly step?: string; readonly result?: unknown; readonly dryRun: true },
+  ): Promise<Plan> // Generic, as for `restart`.
+  /** The same call. Programs for 0.6 derive their types from this signature. */
   skip(
     id: string,
     options?: CallOptions & { readonly step?: string; readonly result?: unknown },

@@ -38,8 +38,9 @@ export interface StartOptions {
   readonly signal?: AbortSignal
 }
 
+// An interface would not be assignable to `Record<string, unknown>`, as the result of 0.6 was.
 /** The result of `start`. */
-export interface StartResult {
+export type StartResult = {
   readonly id: string
   /** False if the id already had a run, so nothing was started. */
   readonly isNew: boolean
