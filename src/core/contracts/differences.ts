@@ -810,6 +810,13 @@ export const differences = {
     before: "A lost machine's work waits up to 65 s: twice `maxOutage`, plus 5 s.",
     after: "Leases of running work are renewed every 2 s, so a lost machine's work waits up to 40 s.",
   },
+  'timer-window': {
+    since: '0.7',
+    blocks: ['actors'],
+    before: "An actor's timer fires when it is due, however busy its host is.",
+    after:
+      "While a host is behind with the workflows or jobs in an actor type's `targets`, that type's timers fire late.",
+  },
   'joined-deltas': {
     since: '0.7',
     blocks: ['bus'],
