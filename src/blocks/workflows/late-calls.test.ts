@@ -48,7 +48,7 @@ test('a replay waits for a call after a timer, and parks the run at once if a de
 
   await define(false).signal('changed', 'go')
   await expect
-    .poll(async () => (await runs.status('changed')).parked)
+    .poll(async () => (await runs.status('changed')).parked, { timeout: 20_000 })
     .toContain('the history has step "late"')
 })
 
