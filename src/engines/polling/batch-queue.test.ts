@@ -75,6 +75,35 @@ describe('requests that are gathered', () => {
       expect(sizes).toEqual([8, 6, 4, 2])
     }))
 
+  test.each([
+    [0, [1, 1, 1, 1, 1, 1]],
+    [2, [1, 2, 2, 1]],
+  ])('wait %i turns for the callers that were just answered', (gatherTurns, expected) =>
+    inWorld(async (world, sleep) => {
+      const sizes: number[] = []
+      const counted: Fate = async (send) => {
+        const call = send()
+        sizes.push(call.requests.length)
+        await sleep(5)
+        return answered(call)
+      }
+      const queue = queueOf(
+        world,
+        Array.from({ length: 6 }, () => counted),
+        { gatherTurns },
+      )
+      const caller = async (startMs: number) => {
+        await sleep(startMs)
+        for (let call = 0; call < 3; call++) {
+          await queue.submit('a', {})
+          await new Promise<void>((resolve) => world.timers.immediate(resolve))
+        }
+      }
+      await Promise.all([caller(1), caller(2)])
+      expect(sizes).toEqual(expected)
+    }),
+  )
+
   test('go out together, and what gathers meanwhile next; each has its own reply', () =>
     inWorld(async (world, sleep) => {
       const calls: Call[] = []

@@ -20,6 +20,11 @@ export interface BatchQueueOptions {
    * server works on the other half, instead of taking turns with it. Default: never.
    */
   readonly halvesAbove?: number
+  /**
+   * Turns of the event loop after which answered callers are usually back. A small batch waits for them. Otherwise callers
+   * form two groups that take turns, and each request waits for two syncs. Default 0.
+   */
+  readonly gatherTurns?: number
 }
 
 /** Of one batch. A single request may be larger. */
@@ -129,6 +134,10 @@ export class BatchQueue<Request, Reply, Call, Answer> {
     this.#sent.add(batch)
     await this.#send(batch)
     this.#sent.delete(batch)
+    const { gatherTurns = 0, halvesAbove = Infinity } = this.#options
+    if (entries.length + this.#waiting.length === 1) return
+    for (let turn = 0; turn < gatherTurns && this.#waiting.length < halvesAbove; turn++)
+      await new Promise<void>((resolve) => this.#calls.world.timers.immediate(resolve))
   }
 
   async #send(batch: Batch<Request, Reply>): Promise<void> {

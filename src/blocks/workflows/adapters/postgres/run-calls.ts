@@ -137,7 +137,7 @@ export class RunCalls {
         },
       },
       // The server remembers only the last batch of a session.
-      { isMutation: true, sentMax: 1, requestsMax, halvesAbove: requestsMax / 2 },
+      { isMutation: true, sentMax: 1, requestsMax, halvesAbove: requestsMax / 2, gatherTurns: 3 },
     )
   }
 
