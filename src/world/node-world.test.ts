@@ -189,6 +189,14 @@ describe('time and chance', () => {
     for (let i = 0; i < 2000; i++) expect(random.float()).toBeLessThan(1)
     expect(random.bytes(16).length).toBe(16)
   })
+
+  test('bytes never repeat, and none is left from a block that was used up', () => {
+    const { random } = createNodeWorld({ dataFolder: folder })
+    const drawn = Array.from({ length: 3000 }, (_, i) => random.bytes(8 + (i % 30)))
+    expect(drawn.filter((bytes, i) => bytes.length !== 8 + (i % 30))).toEqual([])
+    const ends = drawn.map((bytes) => Buffer.from(bytes.subarray(-8)).toString('hex'))
+    expect(new Set(ends).size).toBe(3000)
+  })
 })
 
 test('a thread shares memory and clock, talks in order, and tells its end', async () => {

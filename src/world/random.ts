@@ -2,6 +2,9 @@ import { randomBytes, randomFillSync } from 'node:crypto'
 import { assert } from '../core/base/assert.ts'
 import type { Random } from '../core/contracts/world.ts'
 
+/** A call of the generator costs more than copying this much from a block. */
+const maxIdBytes = 32
+
 /** Numbers from the operating system's generator, fetched in blocks. */
 export class NodeRandom implements Random {
   readonly #block = Buffer.alloc(4096)
@@ -27,19 +30,33 @@ export class NodeRandom implements Random {
   }
 
   bytes(length: number): Uint8Array {
-    return randomBytes(length)
+    if (length > maxIdBytes) return randomBytes(length)
+    const at = this.#take(length)
+    const bytes = Buffer.alloc(length)
+    this.#block.copy(bytes, 0, at, at + length)
+    this.#forget(at)
+    return bytes
   }
 
   #fiftyThreeBits(): number {
-    if (this.#used + 8 > this.#block.length) {
+    const at = this.#take(8)
+    const high = this.#block.readUInt32LE(at) >>> 11
+    const low = this.#block.readUInt32LE(at + 4)
+    this.#forget(at)
+    return high * 2 ** 32 + low
+  }
+
+  /** Returns where these bytes are in the block. */
+  #take(length: number): number {
+    if (this.#used + length > this.#block.length) {
       randomFillSync(this.#block)
       this.#used = 0
     }
-    const high = this.#block.readUInt32LE(this.#used) >>> 11
-    const low = this.#block.readUInt32LE(this.#used + 4)
-    // What was handed out is not kept: it may have become a secret.
-    this.#block.fill(0, this.#used, this.#used + 8)
-    this.#used += 8
-    return high * 2 ** 32 + low
+    return (this.#used += length) - length
+  }
+
+  /** What was handed out is not kept: it may have become a secret. */
+  #forget(from: number): void {
+    this.#block.fill(0, from, this.#used)
   }
 }
