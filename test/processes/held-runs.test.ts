@@ -6,17 +6,17 @@ import { eventually } from './support/eventually.ts'
 
 afterAll(killAllChildren)
 
-test.skipIf(postgresUnavailable() !== undefined)(
-  'a run without a job goes to another worker after SIGKILL, and not before',
-  async () => {
+test.skipIf(postgresUnavailable() !== undefined).each([undefined, 'ada'])(
+  'a run without a job goes to another worker after SIGKILL, and not before (key: %s)',
+  async (key) => {
     const server = await PostgresServer.start()
     onTestFinished(() => server.stop())
-    const starter = Child.script(fixture('holding-worker'), [server.url])
+    const starter = Child.script(fixture('holding-worker'), [server.url, ...(key === undefined ? [] : [key])])
     const line = await eventually('the second step', () =>
       starter.lines.find((each) => each.includes('holding')),
     )
-    expect(await server.query('select id from althing.runs where owner is not null')).toEqual([
-      { id: 'held' },
+    expect(await server.query('select id, key from althing.runs where owner is not null')).toEqual([
+      { id: 'held', key: key ?? null },
     ])
     await using althing = await open(server.url, { timeout: '1m' })
     let isKilled = false

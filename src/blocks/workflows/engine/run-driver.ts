@@ -32,6 +32,7 @@ import {
   signalOfJob,
   turnQueueOf,
 } from '../storage/run-jobs.ts'
+import type { RunCommit } from '../storage/run-store.ts'
 import { Journal } from './journal.ts'
 import { LeftRuns } from './left-runs.ts'
 import {
@@ -59,7 +60,7 @@ export interface RunPlace {
 
 /** A workflow that this process has just started, and will probably drive. That needs no read, and its result no watch. */
 interface Fresh {
-  readonly job: string
+  readonly job: string | undefined
   readonly record: RunRecord
   /** `undefined`: it did not end in its first task here. */
   readonly end: Deferred<RunRecord | undefined>
@@ -171,24 +172,41 @@ export class RunDriver {
 
   /** False: its id is known. */
   async start(path: string, record: RunRecord): Promise<boolean> {
-    const { runs, world, ownTasks } = this.parts
+    const { runs, ownTasks } = this.parts
+    const definition = this.#definitions.get(record.queue)
     const commit = startOf(this.parts, path, record)
-    const mayBeFresh =
-      this.#definitions.has(record.queue) &&
-      (record.turn ?? record.dueMs) === undefined &&
-      !isLarge(record.input)
-    if (!mayBeFresh || commit.wake === undefined || this.#fresh.has(path)) return await runs.commit(commit)
-    const fresh: Fresh = { job: commit.wake.id, record, end: createDeferred() }
+    const mayBeFresh = record.dueMs === undefined && !isLarge(record.input) && !this.#fresh.has(path)
+    if (definition === undefined || !mayBeFresh) return await runs.commit(commit)
+    // Only a job is certain to come again for the output, after a crash at the run's end.
+    const holder = definition.hasOutput ? undefined : ownTasks
+    if (record.turn === undefined) {
+      const own = holder?.start(commit)
+      const stored = own?.then((isNew) => isNew ?? runs.commit(commit)) ?? runs.commit(commit)
+      return await this.#asFresh(path, record, commit, stored)
+    }
+    if (holder === undefined || definition.takesTurns) return await runs.commit(commit)
+    // Without `perKey`, this worker would only remove the run's turn.
+    const begun = { ...record, job: undefined }
+    const held = startOf(this.parts, path, begun)
+    const own = holder.start(held)
+    return (own && (await this.#asFresh(path, begun, held, own))) ?? (await runs.commit(commit))
+  }
+
+  async #asFresh<IsNew extends boolean | undefined>(
+    path: string,
+    record: RunRecord,
+    { wake }: RunCommit,
+    stored: Promise<IsNew>,
+  ): Promise<IsNew> {
+    const fresh: Fresh = { job: wake?.id, record, end: createDeferred() }
     this.#fresh.set(path, fresh)
-    let isNew = false
+    let isNew: boolean | undefined
     try {
-      // Only a job is certain to come again for the output, after a crash at the run's end.
-      const own = this.#definitions.get(record.queue)?.hasOutput ? undefined : ownTasks?.start(commit)
-      return (isNew = (own && (await own)) ?? (await runs.commit(commit)))
+      return (isNew = await stored)
     } finally {
       if (!isNew) this.#endFresh(path, fresh)
       else if (fresh.hasBegun !== true)
-        fresh.timeout = housekeepingTimers(world).after(freshMs, () => this.#endFresh(path, fresh))
+        fresh.timeout = housekeepingTimers(this.parts.world).after(freshMs, () => this.#endFresh(path, fresh))
     }
   }
 
