@@ -827,9 +827,10 @@ export const differences = {
   'workflow-trouble': {
     since: '0.7',
     blocks: ['workflows'],
-    before: 'A step fails after 10 attempts by default. A `TypeError` before the first step fails the run.',
+    before:
+      'A step fails after 10 attempts by default. A `TypeError` before the first step fails the run. After `pointOfNoReturn`, no failed step throws.',
     after:
-      'A step that sets no limit is retried until it succeeds, while its run shows as parked. A bug before the first step parks the run too.',
+      'A step that sets no limit is retried until it succeeds, while its run shows as parked. A bug before the first step parks the run too. After `pointOfNoReturn`, you can catch a refused step.',
   },
   'kept-failures': {
     since: '0.7',

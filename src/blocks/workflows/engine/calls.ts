@@ -282,6 +282,8 @@ export class Calls {
   #deliver({ name, plan, outcome }: Pending, step: StepRecord, isNew: boolean): void {
     const { scheduler, lifecycle, draws, children, world, record, isDry } = this.#execution
     scheduler.deliver(step.order, () => {
+      // The function has ended meanwhile, and its step was reopened for the next replay.
+      if (step.state === 'open') return
       this.outcomes += 1
       draws.skipPast(step)
       const isFirstDelivery = isNew || step.order === undefined

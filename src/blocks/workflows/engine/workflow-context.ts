@@ -318,7 +318,8 @@ export interface WorkflowContext<NextInput = unknown> {
   ): Promise<Winner<Members>>
   /**
    * Disables rollback from here on. A step that fails afterwards is retried, and eventually parked for an
-   * operator.
+   * operator. With `compatibility: '0.7'`, a step that is refused or reaches its own limit throws first, and parks
+   * the run only if you do not catch that.
    */
   pointOfNoReturn(): Promise<void>
   /**

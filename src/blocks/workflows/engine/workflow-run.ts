@@ -291,6 +291,10 @@ export class WorkflowRun {
     if (!isOfStep && wishOf(error).reason !== 'rejected') this.ownError = text
     if (this.ownError !== undefined) this.#execution.log('error', 'a workflow function threw an error', error)
     if (isOfStep) this.#logUncaught(String(error.details?.['step']))
+    if (isOfStep && this.journal.lifecycle.retryUncaught(String(error.details?.['step']))) {
+      this.#execution.hasYielded = true
+      return
+    }
     const cause = storedError(this.#execution.setting, isOfStep ? (error.cause ?? error) : error)
     this.journal.lifecycle.failFunction(
       { error: text, stack: isOfStep ? undefined : stack, cause },
@@ -301,7 +305,8 @@ export class WorkflowRun {
   /** A child logs its own failure, and a wait that times out is the code's decision. */
   #logUncaught(name: string): void {
     const step = this.journal.history.get(name)
-    if (!this.#execution.rules.keepsFailures || step?.kind !== 'step' || step.isDeclined === true) return
+    if (!this.#execution.rules.keepsFailures || step?.kind !== 'step') return
+    if (step.isDeclined === true && this.journal.record.isFinal !== true) return
     const error = Object.assign(new Error(step.error), { stack: step.stack })
     this.#execution.log('error', 'a workflow did not catch the failure of a step', error, { step: name })
   }

@@ -17,6 +17,7 @@ import {
   type EndReason,
   type RunEnd,
   type RunRecord,
+  stepNonceOf,
   type StepRecord,
 } from './run-record.ts'
 import { type RunRules, rulesOf, workerMarks } from './run-rules.ts'
@@ -88,6 +89,8 @@ const resultsBytesMax = 32 * 1024 * 1024
 export const resultsTooLarge = `the step results of one run may total at most ${resultsBytesMax} bytes; use continueAsNew or child workflows`
 export const overduePause = { minMs: 300_000, maxMs: 300_000 }
 const maxTries = 5
+/** Of one repair, whose changes must fit into one commit. */
+const maxReopened = 64
 const tryErrorChars = 100
 export const noAttempts = (): Attempts => ({ state: 'open', attempts: 0, failures: 0 })
 
@@ -137,7 +140,13 @@ function markOverdue(work: Attempts): Verdict {
 export function resetFailures(step: StepRecord): void {
   for (const work of [step, step.undo])
     if (work?.state === 'open' && work.failures > 0)
-      Object.assign(work, { failures: 0, dueMs: undefined, refusedSinceMs: undefined, isOverdue: undefined })
+      Object.assign(work, {
+        failures: 0,
+        dueMs: undefined,
+        refusedSinceMs: undefined,
+        isOverdue: undefined,
+        retryAtMs: undefined,
+      })
 }
 
 /** A parameter `work` is either the step or its `undo`. */
@@ -227,11 +236,36 @@ export class Lifecycle {
   failFunction({ error = '', stack, cause }: Failure, culprit?: string): void {
     const record = this.#record
     record.stack = stack
-    if (record.isFinal === true && record.parked === undefined)
-      Object.assign(record, { parked: error, parkedAt: culprit })
+    if (record.isFinal === true && record.parked === undefined) {
+      // The function may have put the failure into its own words.
+      const parkedAt = culprit ?? this.#lastFailures()[0]?.name
+      Object.assign(record, { parked: error, parkedAt })
+    }
     if (record.isFinal === true) return
     Object.assign(record, { cause, culprit })
     this.rollBack('failed', error)
+  }
+
+  /** The function has not caught this failure. True: the step is retried, and the function must be replayed. */
+  retryUncaught(culprit: string): boolean {
+    const failed = this.#lastFailures(culprit).filter(({ retryAtMs }) => retryAtMs !== undefined)
+    if (this.phase !== 'running' || !failed.some(({ name }) => name === culprit)) return false
+    for (const step of failed) {
+      this.#forgetOutcome(step)
+      this.#change(step, { dueMs: step.retryAtMs, isOverdue: true })
+    }
+    return true
+  }
+
+  /** Past the point of no return: the failed steps after which no step has begun, from the culprit's outcome on. */
+  #lastFailures(culprit = ''): StepRecord[] {
+    const { steps, isFinal } = this.#record
+    if (isFinal !== true || !this.#rules.outlastsTrouble) return []
+    const first = this.#history.get(culprit)?.order ?? 0
+    return steps.filter(
+      ({ kind, state, isLost, order = Infinity, failedAt = Infinity }) =>
+        kind === 'step' && state === 'failed' && !isLost && order >= first && failedAt >= steps.length,
+    )
   }
 
   /** What the end of the run changes. The record stays open, since a cancellation may overtake that commit. */
@@ -327,8 +361,13 @@ export class Lifecycle {
     // An earlier attempt may have got through; a first one that says no has not.
     const isClean =
       isRejected && !failure.isInferred && !isLimit && step.attempts === 1 && step.isBranch !== true
+    const hasLimit = policy.isOpenEnded !== true && step.retryAtMs === undefined && !failure.wish.needsRepair
+    const isVerdict = (isRejected || hasLimit) && this.#mayCatch(step)
     const mustSucceed =
-      work !== step || record.isFinal === true || (isLimit && this.#parksAtLimits) || lateCommit === 'unknown'
+      work !== step ||
+      (record.isFinal === true && !isVerdict) ||
+      (isLimit && this.#parksAtLimits) ||
+      lateCommit === 'unknown'
     // A participant may not postpone a commit for ever, since the others hold locks.
     const isUncounted = failure.wish.isUncounted && step.isBranch !== true && this.#rules.hasUncountedAttempts
     const counted = work.failures === 0 ? 0 : work.failures - (work.uncounted ?? 0)
@@ -367,13 +406,28 @@ export class Lifecycle {
     if (isClean) step.undo = undefined
     if (!isRejected && this.#rules.awaitsRepair) record.hasExhaustedStep = true
     if (this.#rules.keepsFailures) step.isDeclined = (isRejected && !failure.isInferred) || undefined
+    if (record.isFinal === true) {
+      const { delayMs: soonMs } = decideRetry({ ...policy, attempts: policy.parkAfter }, counted, failure.wish)
+      const pauseMs = soonMs ?? (policy.retriesParked === true ? this.#slowPauseMs(failure.wish) : undefined)
+      step.retryAtMs = isRejected || pauseMs === undefined ? undefined : this.#nowMs + pauseMs
+    }
     this.fail(step, { cause })
     return isRejected ? 'declined' : 'failed'
   }
 
-  #retrySlowly(work: Attempts, { minDelayMs = 0, delayMs = minDelayMs }: RetryWish): Verdict {
-    work.dueMs = this.#nowMs + Math.max(delayMs, backoffMs(this.#world.random, overduePause, 0))
+  /** Whether the function gets a verdict on this step even past the point of no return. */
+  #mayCatch({ isBranch, isInternal, lock }: StepRecord): boolean {
+    const isOwn = isBranch !== true && isInternal !== true && lock === undefined
+    return isOwn && this.#rules.outlastsTrouble && this.#record.parked === undefined
+  }
+
+  #retrySlowly(work: Attempts, wish: RetryWish): Verdict {
+    work.dueMs = this.#nowMs + this.#slowPauseMs(wish)
     return markOverdue(work)
+  }
+
+  #slowPauseMs({ minDelayMs = 0, delayMs = minDelayMs }: RetryWish): number {
+    return Math.max(delayMs, backoffMs(this.#world.random, overduePause, 0))
   }
 
   /** Whether this result would fail its step, under the rules of version 0.2. */
@@ -447,7 +501,8 @@ export class Lifecycle {
     const parked = parkedStep(record)
     if (parked !== undefined && dueWork(record, parked)?.state === 'failed') {
       const { child } = parked
-      this.#reopen(parked)
+      for (const step of new Set([parked, ...this.#lastFailures(parked.name).slice(0, maxReopened)]))
+        this.#reopen(step)
       if (choices && child) this.linkChild(parked, child.path, child.mail)
     }
     // Thousands of failing steps would not fit in one commit, so the save says `isRetried` instead of naming them.
@@ -484,15 +539,24 @@ export class Lifecycle {
   #reopen(step: StepRecord): void {
     const record = this.#record
     record.expected = expectedRange(record)
-    this.#change(step, { state: 'open', atMs: this.#nowMs, failures: 0 })
+    this.#forgetOutcome(step)
+    this.#change(step, { atMs: this.#nowMs, failures: 0 })
+    for (const field of ['dueMs', 'error', 'child', 'retryAtMs', 'isOverdue'] as const) step[field] = undefined
+    if (record.checkedFrom !== undefined && record.steps.at(-1) !== step)
+      record.checkedFrom = record.steps.length
+  }
+
+  #forgetOutcome(step: StepRecord): void {
+    const record = this.#record
+    this.#change(step, { state: 'open', endMs: undefined, cause: undefined })
+    // Its failure has shut its key out of the application's database.
+    if (step.isSql === true)
+      step.key = `${stepNonceOf(record)}-${step.attempts}.${encodeURIComponent(step.name)}`
     // If it has decided a race, it must come before the losers again.
     const hasLosers = record.steps.some(
       ({ isLost, order = -1 }) => isLost && order > (step.order ?? Infinity),
     )
     if (!hasLosers) step.order = undefined
-    for (const field of ['endMs', 'dueMs', 'error', 'cause', 'child'] as const) step[field] = undefined
-    if (record.checkedFrom !== undefined && record.steps.at(-1) !== step)
-      record.checkedFrom = record.steps.length
   }
 
   #exceedsResults(result = ''): boolean {

@@ -125,6 +125,11 @@ export interface StepRecord extends Attempts {
   endMs?: number
   /** For a failed step: the number of steps that had begun when the function got the failure. */
   failedAt?: number | undefined
+  /**
+   * Past the point of no return, it has reached its own limit. Unless the function catches that, the step is
+   * reopened for this wall time, and must then succeed.
+   */
+  retryAtMs?: number | undefined
   /** Its latest attempts, once one of them has failed. */
   tries?: readonly StepTry[] | undefined
   /** The steps that were running when something other than the workflow's function made this call. */
