@@ -869,6 +869,14 @@ export const differences = {
       'A search for `running` or `compensating` also finds queued and parked runs. The command shows `aborted` and `delayed`.',
     after: "A search and the `workflows` command go by a run's `runState`, as the SQL view does.",
   },
+  'failed-updates': {
+    since: '0.7',
+    blocks: ['workflows'],
+    before:
+      'An update stays queued after its caller has given up. One that makes the function throw parks or fails the run.',
+    after:
+      'An update is withdrawn when its caller gives up, unless the run has taken it. One that makes the function throw at once is refused, and the run goes on.',
+  },
 } as const satisfies Record<string, DifferenceRow>
 
 export type Difference = keyof typeof differences

@@ -445,7 +445,8 @@ export class Workflow<Input = unknown, Result = unknown> {
    * Sends an update, and waits for the workflow to reply. The workflow receives it with `waitForUpdate(name)`. Calls
    * with the same `key` send one update, and all get its reply. `timeout` defaults to 30 seconds.
    * @throws `failed` if the workflow rejects the update, `conflict` if it ends without a reply, or `timeout`.
-   * After a timeout the update stays queued.
+   * With `compatibility: '0.7'`, a timeout or abort withdraws an update that the run has not taken, and the error's
+   * `outcome` is `'none'`. Otherwise the update stays queued.
    *
    * @example
    * ```ts

@@ -1,4 +1,4 @@
-import type { InboxEntry, InboxReader, RunChange, StoredSignal } from '../storage/run-store.ts'
+import type { InboxEntry, InboxReader, RunChange, StoredSignal, UpdateReply } from '../storage/run-store.ts'
 import type { Lifecycle } from '../model/lifecycle.ts'
 import type { RunRecord } from '../model/run-record.ts'
 import type { RunParts } from './run-parts.ts'
@@ -71,6 +71,11 @@ export class RunInbox {
     for (const [signal, value] of this.#reader?.named ?? [])
       if (this.#journal?.record.takenSignals?.includes(signal) !== true) yield ['', { signal, value }]
     yield* this.#signals
+  }
+
+  /** Replies with the next commit, to an update that has made the function throw. */
+  reply(id: string, reply: UpdateReply, keepMs: number): void {
+    this.taken.push({ do: 'reply', id, reply, untilMs: this.#parts.world.clock.wallMs() + keepMs })
   }
 
   take(id: string, signal: StoredSignal): void {

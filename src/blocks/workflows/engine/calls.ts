@@ -68,6 +68,8 @@ export class Calls {
   hasAdvanced = false
   /** How many outcomes the function has got. */
   outcomes = 0
+  /** The wait whose message the function has got after all its recorded steps, until it makes another call. */
+  lastMessage: { readonly step: StepRecord; readonly shared: string | undefined } | undefined
   readonly unprobed: ProbedWait[] = []
   readonly #openSteps = new Set<Promise<unknown>>()
   readonly #execution: Execution
@@ -87,6 +89,7 @@ export class Calls {
   make<Result>(given: string, plan: CallPlan, original?: Pending): Promise<Result> {
     const { journal, scheduler, replay, draws, rules } = this.#execution
     const origin = this.#originOf(given)
+    this.lastMessage = undefined
     const [name, drawn] = [replay.reach(given), draws.takeRecent()]
     const known = journal.history.get(name)
     const isProbed = plan.kind === 'wait' && (known?.state ?? 'open') === 'open' && rules.probesWaits
@@ -298,6 +301,8 @@ export class Calls {
       if (step.order === undefined) lifecycle.noteStep(step, { order: this.#nextOrder++ })
       this.nowMs = Math.max(this.nowMs, step.endMs ?? step.atMs)
       this.hasAdvanced ||= isNew
+      if (step.kind === 'wait' && step.state === 'done' && !this.#execution.replay.isBehind)
+        this.lastMessage = { step, shared: record.shared }
       if (step.state === 'done')
         return outcome.resolve(plan.present?.(valueIn(step.result)) ?? valueIn(step.result))
       if (step.isLost === true && !isDry) void children.cancel(step)

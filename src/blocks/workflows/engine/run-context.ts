@@ -243,6 +243,7 @@ export class RunContext implements WorkflowContext {
     if (!execution.replay.isOver)
       await new Promise<void>((resolve) => execution.replay.hold(pointOfNoReturn, resolve))
     if (execution.goesOn()) {
+      execution.calls.lastMessage = undefined
       execution.lifecycle.passPointOfNoReturn()
       await execution.scheduler.save()
       if (execution.turns) await execution.scheduler.busy(execution.turns.next())
@@ -293,6 +294,12 @@ export class RunContext implements WorkflowContext {
     else if (record.isSharedByStep === true) return
     this.#state = state
     this.publish()
+  }
+
+  /** Takes back what the function has published since it had this state. */
+  restoreState(shared: string | undefined): void {
+    this.#state = undefined
+    this.#execution.lifecycle.publish(shared)
   }
 
   /** A replay passes through older states, which nobody may see. */

@@ -1,3 +1,5 @@
+import { claimOf, type QueuedUpdate, updateGraceMs, withdrawalOf } from '../commits/update-claims.ts'
+import { updateIdIn } from '../model/values.ts'
 import type { StoredSignal } from '../storage/run-store.ts'
 import type { Execution } from './execution.ts'
 import type { Interest } from './promise-interest.ts'
@@ -24,6 +26,9 @@ export class SignalWaits {
   readonly #waiters = new Map<string, Set<Waiter>>()
   /** Ends of children that the history knows. Others are from before `continueAsNew` or a restart. */
   readonly expected = new Set<string>()
+  /** By entry: false if the update was withdrawn. */
+  readonly #claims = new Map<string, boolean>()
+  #isClaiming = false
   #isStale = true
   #isReading = false
 
@@ -69,16 +74,26 @@ export class SignalWaits {
 
   /** Ends one wait. `wait`: timers must not fire yet, since a signal may be there. `again`: in the next turn. */
   take(): 'taken' | 'none' | 'wait' | 'again' {
-    const { inbox } = this.#execution.journal
+    const { inbox, run } = this.#execution.journal
     if (this.#waiters.size === 0) return 'none'
+    if (this.#isClaiming) return 'wait'
     for (const [id, entry] of inbox) {
-      const waiter = this.#waiterFor(entry.signal === undefined ? id : `signal ${entry.signal}`)
+      const isClaimed = this.#claims.get(id)
+      const isDropped = isClaimed === undefined ? this.#hasExpired(entry) : !isClaimed
+      const topic = entry.signal === undefined ? id : `signal ${entry.signal}`
+      const waiter = isDropped ? undefined : this.#waiterFor(topic)
       if (waiter === 'again') return waiter
-      if (waiter === undefined && (entry.signal !== undefined || this.expected.has(id))) continue
+      if (!isDropped && !waiter && (entry.signal !== undefined || this.expected.has(id))) continue
       if (inbox.isFull) {
         void this.#execution.scheduler.save()
         return 'wait'
       }
+      const update = entry.untilMs === undefined ? undefined : updateIdIn(entry.value)
+      if (update !== undefined && isClaimed === undefined) {
+        void this.#execution.scheduler.busy(this.#claim({ run, entry: [id, entry], id: update }, isDropped))
+        return 'wait'
+      }
+      this.#claims.delete(id)
       inbox.take(id, entry)
       waiter?.onSignal(entry)
       return 'taken'
@@ -91,6 +106,21 @@ export class SignalWaits {
   watch(): void {
     const { attempts } = this.#execution
     if (this.#waiters.size > 0 && attempts.size > 0) this.#execution.listen('signal', () => this.refresh())
+  }
+
+  #hasExpired({ untilMs }: StoredSignal): boolean {
+    const { rules, world } = this.#execution
+    return untilMs !== undefined && rules.dropsFailedUpdates && world.clock.wallMs() > untilMs + updateGraceMs
+  }
+
+  /** An expired update is withdrawn in its caller's place, unless an earlier task has claimed it. */
+  async #claim(update: QueuedUpdate, hasExpired: boolean): Promise<void> {
+    const { journal, world } = this.#execution
+    this.#isClaiming = true
+    const commit = (hasExpired ? withdrawalOf : claimOf)(update, world.clock.wallMs())
+    const isWritten = await journal.throughOutage(() => journal.parts.runs.commit(commit))
+    this.#claims.set(update.entry[0], isWritten !== hasExpired)
+    this.#isClaiming = false
   }
 
   /** The oldest that is wanted. A race's loser gets a signal only for its callbacks, or instead of a timeout. */

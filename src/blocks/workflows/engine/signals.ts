@@ -32,6 +32,9 @@ export interface Signal {
   readonly isRefused?: true | undefined
   /** Its key is kept for the run's `keepFor` after this time, if that is later than now. */
   readonly keptFromMs?: number
+  /** Of an update: the id of its receipt, in place of the digest of `key`. */
+  readonly sentId?: string
+  readonly untilMs?: number | undefined
 }
 
 const waitingMax = 1_000
@@ -53,7 +56,7 @@ export async function sendSignal(
 ): Promise<SignalOutcome | 'started'> {
   const { runs, jobs } = parts
   const { name, key, start } = signal
-  const sentId = key === undefined ? undefined : sentIdOf(path, name, key)
+  const sentId = signal.sentId ?? (key === undefined ? undefined : sentIdOf(path, name, key))
   for (let isFirst = true; ; isFirst = false) {
     const recipient = await runs.recipient(path, sentId, options)
     const { head } = recipient
@@ -92,7 +95,7 @@ async function toOpenRun(
   signal: Signal,
   options?: CallOptions,
 ): Promise<RunCommit | 'duplicate'> {
-  const [{ path, record }, { name, value, key, start }] = [run, signal]
+  const [{ path, record }, { name, value, key, start, untilMs }] = [run, signal]
   const wake = { queue: record.queue, path, id: jobs.newId(), priority: record.priority }
   const isPlain = (key ?? start) === undefined
   const isOncePerName = isPlain && keeps(world, 'repeated-signal')
@@ -116,7 +119,7 @@ async function toOpenRun(
         do: 'send',
         path,
         id,
-        signal: { signal: name, value, start: passesStartOn && start ? withoutTurn(start) : undefined },
+        signal: { signal: name, value, untilMs, start: passesStartOn && start ? withoutTurn(start) : undefined },
       },
     ],
     wake: { ...wake, id: jobOfSignal(id) },

@@ -1,14 +1,18 @@
 // An update is a signal whose sender waits. The workflow replies in a store transaction, so it does so exactly once.
 import { withAnySignal } from '../../../core/base/any-signal.ts'
 import { formatDurationMs } from '../../../core/base/duration.ts'
-import { AlthingError, asAlthingError, withOutcome } from '../../../core/contracts/errors.ts'
+import { withinTime } from '../../../core/block/within-time.ts'
+import { keeps } from '../../../core/contracts/compatibility.ts'
+import { AlthingError, asAlthingError, refusal, withOutcome } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { keepingAlive } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
-import { updatePrefix } from '../commits/run-inbox.ts'
+import { RunInbox, updatePrefix } from '../commits/run-inbox.ts'
 import type { RunParts } from '../commits/run-parts.ts'
-import { placeOf } from '../model/run-record.ts'
-import { valueIn } from '../model/values.ts'
+import { redirect, withdrawalOf } from '../commits/update-claims.ts'
+import { placeOf, unknownRun } from '../model/run-record.ts'
+import { rulesOf } from '../model/run-rules.ts'
+import { updateIdIn, valueIn } from '../model/values.ts'
 import { sendSignal, sentIdOf, type Signal } from './signals.ts'
 import { revivedError } from '../../../core/retries/stored-error.ts'
 import type { UpdateReply } from '../storage/run-store.ts'
@@ -24,6 +28,18 @@ export interface UpdateParts extends RunParts {
   replied(path: string, id: string, signal: AbortSignal): Promise<UpdateReply | undefined>
 }
 
+/** `queued`: the run or the update is of an older setting. `unknown`: the store has not answered. */
+type Fate = 'withdrawn' | 'taken' | 'queued' | 'unknown'
+
+const repeatAdvice = 'repeat the call with the same key to get its reply'
+const fateTexts: Record<Fate, string> = {
+  withdrawn: 'The update was withdrawn, and has had no effect',
+  taken: `The run has taken the update; ${repeatAdvice}`,
+  queued: `The update stays queued; ${repeatAdvice}`,
+  unknown: `The run may have taken the update; ${repeatAdvice}`,
+}
+const withdrawalMs = 2_000
+
 export async function sendUpdate(
   parts: UpdateParts,
   path: string,
@@ -33,28 +49,48 @@ export async function sendUpdate(
   const { world, jobs, runs } = parts
   const timeoutMs = wholeNumber('timeoutMs', options.timeoutMs ?? 30_000, 1, 2 ** 31 - 1)
   const [name, key] = [updatePrefix + update.name, update.key ?? jobs.newId()]
-  const id = sentIdOf(path, name, key)
-  const value = `{"id":"${id}"${update.value === '' ? '' : `,"value":${update.value}`}}`
+  const untilMs = keeps(world, 'failed-updates') ? undefined : world.clock.wallMs() + timeoutMs
+  const firstId = sentIdOf(path, name, key)
   const workflow = Object.values(placeOf(path)).join(' ')
   const what = `update "${update.name}"`
-  if ((await sendSignal(parts, path, { ...update, name, value, key }, options)) === 'ended') {
+  const send = async (id: string): Promise<void> => {
+    const value = `{"id":"${id}"${update.value === '' ? '' : `,"value":${update.value}`}}`
+    const signal = { ...update, name, value, key, untilMs, sentId: id }
+    if ((await sendSignal(parts, path, signal, options)) !== 'ended') return
     const [wasSent, reply] = await Promise.all([runs.hasReceipt(id), runs.reply(id)])
     if (!wasSent && reply === undefined)
-      throw new AlthingError('conflict', `cannot send ${what}: ${workflow} has ended or is rolling back`, {
-        outcome: 'none',
-      })
+      throw refusal('conflict', `cannot send ${what}: ${workflow} has ended or is rolling back`)
   }
+  let id = firstId
+  await send(id)
   const over = new AbortController()
   const timer = world.timers.after(timeoutMs, () => over.abort())
+  const awaitReply = async (): Promise<UpdateReply | undefined> => {
+    try {
+      const replied = withAnySignal([over.signal, options.signal], (signal) => parts.replied(path, id, signal))
+      return (await keepingAlive(world, replied)) ?? (await runs.reply(id))
+    } catch (cause) {
+      const isLate = over.signal.aborted
+      const fate = untilMs === undefined ? 'queued' : await withdraw(parts, path, id)
+      if (typeof fate === 'object') return fate
+      const outcome = fate === 'withdrawn' ? 'none' : 'unknown'
+      if (!isLate && untilMs === undefined) throw withOutcome(asAlthingError(cause), outcome)
+      const late = `${workflow} did not reply to ${what} within ${formatDurationMs(timeoutMs)}`
+      const error = isLate ? new AlthingError('timeout', late) : asAlthingError(cause)
+      throw new AlthingError(error.code, `${error.message}. ${fateTexts[fate]}`, {
+        outcome,
+        cause: error.cause,
+        details: { key },
+      })
+    }
+  }
   let reply: UpdateReply | undefined
   try {
-    const replied = withAnySignal([over.signal, options.signal], (signal) => parts.replied(path, id, signal))
-    reply = (await keepingAlive(world, replied)) ?? (await runs.reply(id))
-  } catch (cause) {
-    const advice = 'The update stays queued; repeat the call with the same key to get its reply'
-    const message = `${workflow} did not reply to ${what} within ${formatDurationMs(timeoutMs)}. ${advice}`
-    if (!over.signal.aborted) throw withOutcome(asAlthingError(cause), 'unknown')
-    throw new AlthingError('timeout', message, { outcome: 'unknown', details: { key } })
+    while ((reply = await awaitReply())?.next !== undefined) {
+      id = reply.next
+      await leadTo(parts, path, firstId, id, options)
+      await send(id)
+    }
   } finally {
     timer.cancel()
   }
@@ -65,4 +101,40 @@ export async function sendUpdate(
   if (reply.error === undefined) return valueIn(reply.value)
   const cause = revivedError(reply.error)
   throw new AlthingError('failed', `${workflow} rejected ${what}: ${cause.message}`, { cause })
+}
+
+/** Leads later repeats of a key straight to its latest update, for as long as that is kept. */
+async function leadTo(
+  { runs, world }: RunParts,
+  path: string,
+  id: string,
+  next: string,
+  options: CallOptions,
+): Promise<void> {
+  const head = await runs.head(path, options)
+  if (head === undefined) throw unknownRun(path)
+  const untilMs = world.clock.wallMs() + head.record.keepMs
+  await runs.commit({ changes: redirect(id, next, untilMs) }, options)
+}
+
+/** Returns the reply if that has come meanwhile. The caller's own limits have passed, so it has a short one of its own. */
+function withdraw(parts: RunParts, path: string, id: string): Promise<Fate | UpdateReply> {
+  const { runs, world } = parts
+  const decide = async (signal: AbortSignal): Promise<Fate | UpdateReply> => {
+    const inbox = new RunInbox(parts, path)
+    const [head] = await Promise.all([runs.open(path), inbox.read()])
+    const entry = [...inbox].find(([, { value }]) => updateIdIn(value) === id)
+    if (head !== undefined && entry !== undefined) {
+      const { record } = head
+      // A worker of release 0.6, which claims nothing, may drive an older run.
+      const isOlder = record.checkedFrom !== undefined && !rulesOf(record).dropsFailedUpdates
+      if (isOlder || entry[1].untilMs === undefined) return 'queued'
+      const withdrawal = withdrawalOf({ run: head, entry, id }, world.clock.wallMs())
+      if (await runs.commit(withdrawal, { signal })) return 'withdrawn'
+    }
+    const reply = await runs.reply(id)
+    if (reply === undefined) return head === undefined ? 'unknown' : 'taken'
+    return reply.next === undefined ? reply : 'withdrawn'
+  }
+  return withinTime(world, withdrawalMs, undefined, decide).catch(() => 'unknown')
 }

@@ -269,7 +269,8 @@ export interface WorkflowContext<NextInput = unknown> {
   waitFor<Value = unknown>(name: string, options?: { readonly timeout?: Duration }): Promise<Value>
   /**
    * Waits for an update with this name, sent by `handle.update`. Unlike a signal, it gets a reply. It can be a
-   * member of a `race`.
+   * member of a `race`. With `compatibility: '0.7'`, an error that you throw before your next call refuses only the
+   * update, unless it is `reject(error)`.
    * @throws `timeout` if none arrives within `timeout`. By default there is no limit.
    *
    * @example

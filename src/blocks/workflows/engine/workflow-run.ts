@@ -5,11 +5,12 @@ import { untilAborted } from '../../../core/contracts/waiting.ts'
 import { wishOf } from '../../../core/retries/retry-errors.ts'
 import { jsonText } from '../model/json-text.ts'
 import { isBug, type ThrowSite } from '../model/bugs.ts'
+import type { Calls } from './calls.ts'
 import { Journal } from './journal.ts'
 import { Execution } from './execution.ts'
 import { awaitWorkflowFunction } from './probed-wait.ts'
 import { RunContext } from './run-context.ts'
-import { payloadBytesMax, valueIn } from '../model/values.ts'
+import { payloadBytesMax, updateIdIn, valueIn } from '../model/values.ts'
 import { storedError } from '../../../core/retries/stored-error.ts'
 import type { RefusalLog } from '../../../core/retries/refusal-wait.ts'
 import type { WorkflowDefaults } from './workflow-options.ts'
@@ -250,7 +251,7 @@ export class WorkflowRun {
       this.#result = jsonText(this.#execution.setting, 'result', result, payloadBytesMax)
       this.#throwUnawaited()
     } catch (error) {
-      this.#throw(error)
+      if (!this.#refusesUpdate(error)) this.#throw(error)
     }
     this.#hasReturned = true
     scheduler.notify()
@@ -270,6 +271,26 @@ export class WorkflowRun {
     // An earlier release has not noted whether the schema converts values, and the run may continue as new.
     if (refusal !== undefined) lifecycle.note({ isInputUnchecked: true })
     return rules.followsDeploys ? value : valueIn(record.input)
+  }
+
+  /** The wait whose update or signal the function has got, if that can be taken back. */
+  get #lastMessage(): Calls['lastMessage'] {
+    const { calls, rules, lifecycle } = this.#execution
+    const last = rules.dropsFailedUpdates && lifecycle.phase === 'running' ? calls.lastMessage : undefined
+    return last && lifecycle.mayWaitAgain(last.step) ? last : undefined
+  }
+
+  /** The function has thrown directly after an update. Unless that is its verdict on the run, only the update fails. */
+  #refusesUpdate(error: unknown): boolean {
+    const [execution, last] = [this.#execution, this.#lastMessage]
+    const id = updateIdIn(last?.step.result)
+    const isOfStep = isAlthingError(error) && error.details?.['step'] !== undefined
+    if (last === undefined || id === undefined || isOfStep || wishOf(error).reason === 'rejected') return false
+    execution.log('error', 'a workflow refused an update that made it throw', error, { step: last.step.name })
+    this.journal.inbox.reply(id, { error: storedError(execution.setting, error) }, execution.record.keepMs)
+    execution.lifecycle.waitAgain(last.step)
+    this.#context.restoreState(last.shared)
+    return (execution.hasYielded = true)
   }
 
   #throw(error: unknown): void {
@@ -320,13 +341,17 @@ export class WorkflowRun {
   }
 
   #suspend(error: unknown, isMismatch?: true): void {
-    const { error: text, stack } = this.#execution.failureOf(error)
+    const { error: thrown, stack } = this.#execution.failureOf(error)
     const { replay, lifecycle } = this.#execution
+    const wait = isMismatch ? undefined : this.#lastMessage?.step
+    const signalWait = updateIdIn(wait?.result) === undefined ? wait?.name : undefined
+    const hint = signalWait && `. If the signal "${signalWait}" was malformed, skip drops it`
+    const text = thrown + (hint ?? '')
     const isOfInput = error instanceof RefusedInput || undefined
     const isPastWait = replay.pastWaits.has(error) || undefined
     lifecycle.suspend(
       text,
-      isMismatch ? this.#mismatchDetail : isOfInput ? { isOfInput } : { stack, isPastWait },
+      isMismatch ? this.#mismatchDetail : isOfInput ? { isOfInput } : { stack, isPastWait, signalWait },
     )
     const message = isMismatch
       ? 'a workflow is parked because its code does not match its history'

@@ -203,7 +203,7 @@ export class Lifecycle {
     Object.assign(this.#record, fields)
   }
 
-  publish(state: string): void {
+  publish(state: string | undefined): void {
     this.hasNews ||= state !== this.#record.shared
     this.#record.shared = state
   }
@@ -472,6 +472,27 @@ export class Lifecycle {
     this.fail(step, { error: 'it lost a race' })
   }
 
+  /** Whether nothing has come of this wait's message, except that sleeps and waits have lost a race to it. */
+  mayWaitAgain(wait: StepRecord): boolean {
+    if (this.#record.state !== 'running' || wait.state !== 'done' || wait.token !== undefined) return false
+    return this.#endedAfter(wait).every(({ kind, isLost, isUnused, order }) =>
+      isLost ? kind === 'sleep' || kind === 'wait' : order === undefined && !isUnused,
+    )
+  }
+
+  /** Goes on as if the wait's message had never come. Timers keep their ends. */
+  waitAgain(wait: StepRecord): void {
+    for (const step of [wait, ...this.#endedAfter(wait).filter(({ isLost }) => isLost)]) {
+      this.#change(step, { state: 'open' })
+      for (const field of ['result', 'order', 'endMs', 'error', 'isLost'] as const) step[field] = undefined
+    }
+  }
+
+  #endedAfter(wait: StepRecord): StepRecord[] {
+    const first = wait.order ?? Infinity
+    return this.#record.steps.filter(({ state, order = Infinity }) => state !== 'open' && order > first)
+  }
+
   linkChild(step: StepRecord, path: string, mail: string): void {
     step.attempts += 1
     this.#change(step, { child: { path, mail, state: 'new' }, undo: noAttempts() })
@@ -510,11 +531,15 @@ export class Lifecycle {
     this.#resume()
   }
 
-  /** An operator marks a step as done, or accepts a mismatch or a refused input. `interrupt`: an attempt of it may be running. */
+  /** An operator marks a step as done, drops a signal, or accepts a mismatch or a refused input. `interrupt`: an attempt of it may be running. */
   skip(result: string, step = parkedStep(this.#record)): boolean | 'interrupt' {
     const record = this.#record
     const work = step && dueWork(record, step)
-    if (step === undefined && record.bug?.isOfInput === true)
+    const wait = this.#history.get(record.bug?.signalWait ?? '')
+    if (step === undefined && wait !== undefined && this.mayWaitAgain(wait)) {
+      this.waitAgain(wait)
+      record.bug = undefined
+    } else if (step === undefined && record.bug?.isOfInput === true)
       Object.assign(record, { isInputUnchecked: true, bug: undefined })
     else if (step === undefined) {
       if (record.bug?.isMismatch !== true || record.state !== 'running') return false

@@ -331,6 +331,8 @@ export interface RunRecord extends Ownership {
     readonly isSkipUnsafe?: true | undefined
     /** The schema refuses the stored input. */
     readonly isOfInput?: true | undefined
+    /** The wait whose signal the function had just got. A skip drops that signal. */
+    readonly signalWait?: string | undefined
     /** Version 0.2 refused a wait whose time had passed. */
     readonly isPastWait?: true | undefined
   }

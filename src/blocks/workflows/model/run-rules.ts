@@ -36,6 +36,7 @@ function resolve(setting: { readonly compatibility: Compatibility }) {
     outlastsTrouble: !keeps(setting, 'workflow-trouble'),
     keepsFailures: !keeps(setting, 'kept-failures'),
     followsDefinition: !keeps(setting, 'current-definition'),
+    dropsFailedUpdates: !keeps(setting, 'failed-updates'),
     keepsPeriods: !keeps(setting, 'run-periods'),
   }
 }

@@ -11,6 +11,11 @@ export function valueIn(text: string | undefined): unknown {
   return text === undefined || text === '' ? undefined : parseExactJson(text)
 }
 
+/** An update, and so the result of the wait that took it, begins with the id of its reply. */
+export function updateIdIn(text = ''): string | undefined {
+  return /^\{"id":"([\da-f]{64})"/.exec(text)?.[1]
+}
+
 /** Smaller values keep the form that earlier versions read. */
 export function isLarge(text: string): boolean {
   return 3 * text.length > valueBytesMax && Buffer.byteLength(text) > valueBytesMax

@@ -5,6 +5,7 @@ import { withinTime } from '../../../core/block/within-time.ts'
 import { hasEnded, placeOf, runNumberOf, type RunRecord, stepKeyOf } from '../model/run-record.ts'
 import { keeps } from '../../../core/contracts/compatibility.ts'
 import { erasePeriod, keptPeriods, readPeriod } from '../commits/periods.ts'
+import { updateIdIn } from '../model/values.ts'
 import type { RunStore } from '../storage/run-store.ts'
 import type { SqlSteps } from '../sql/sql-steps.ts'
 
@@ -16,9 +17,6 @@ interface Erasure {
 }
 
 const sqlTimeoutMs = 30_000
-
-/** The result of a step that took an update begins with the id of its reply. */
-export const updateId = /^\{"id":"([\da-f]{64})"/
 
 /** Deletes an ended workflow, after its earlier runs, children and replies, so that a repeat finds the rest. `mail` identifies a child. */
 export async function erase(
@@ -69,7 +67,7 @@ async function eraseBelongings(erasure: Erasure, record: RunRecord, options: Cal
   await eraseSqlResults(erasure, record, options)
   for (const { kind, child, result = '' } of record.steps) {
     if (child !== undefined) await erase(erasure, child.path, options, child.mail)
-    const id = kind === 'wait' ? updateId.exec(result)?.[1] : undefined
+    const id = kind === 'wait' ? updateIdIn(result) : undefined
     if (id !== undefined) await erasure.runs.commit({ changes: [{ do: 'erase-reply', id }] }, options)
   }
 }

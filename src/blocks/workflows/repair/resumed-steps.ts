@@ -9,7 +9,7 @@ import {
 } from '../model/run-record.ts'
 import type { StoredError } from '../../../core/retries/stored-error.ts'
 import { mayHaveEffect } from '../model/unresolved.ts'
-import { updateId } from './erase.ts'
+import { updateIdIn } from '../model/values.ts'
 
 /** `retry`: it did not finish, and goes on under its key. `redo`: its effect is gone, so it gets a new key. */
 type Fate = 'keep' | 'retry' | 'redo'
@@ -50,7 +50,7 @@ export function resumedSteps(record: RunRecord, nowMs: number, choices: ResumeCh
   const steps = record.steps.map((step) => {
     const { kind, state, index, order = Infinity, isInternal, isUnused, lock } = step
     // The sender of an update has its reply, and will not send it again.
-    const isUpdate = kind === 'wait' && updateId.test(step.result ?? '')
+    const isUpdate = kind === 'wait' && updateIdIn(step.result) !== undefined
     const isWork = state === 'done' && kind !== 'sleep' && !isUpdate && !isInternal && !lock
     let fate = fateOf(step)
     if (

@@ -10,7 +10,7 @@ import type { RerunPlan } from './rerun.ts'
 export interface SkipPlan extends Omit<RerunPlan, 'undecided'> {
   /** False if there is nothing to skip. */
   readonly applies: boolean
-  /** The step that is marked as done, or up to ten recorded steps that the code no longer reaches. */
+  /** The step that is marked as done, the wait whose signal is dropped, or up to ten recorded steps that the code no longer reaches. */
   readonly skips: readonly string[]
   /**
    * Up to ten steps that the code begins in their place, under new idempotency keys. If one is a renamed step, its
@@ -35,7 +35,7 @@ export async function planSkip(
   const isSafe = step === parkedStep(record) && (step !== undefined || record.bug?.gap?.added.length === 0)
   const { missing, added } = step
     ? { missing: [step.name], added: [] }
-    : (record.bug?.gap ?? { missing: [], added: [] })
+    : (record.bug?.gap ?? { missing: record.bug?.signalWait ? [record.bug.signalWait] : [], added: [] })
   const keeps = record.steps.flatMap((each) =>
     each.state === 'done' && !missing.includes(each.name) ? each.name : [],
   )

@@ -42,6 +42,8 @@ export interface StoredSignal {
   readonly start?: RunRecord | undefined
   /** This signal has started the current run. */
   readonly hasStarted?: boolean
+  /** Of an update that may be withdrawn: the wall time at which its caller gives up. */
+  readonly untilMs?: number | undefined
 }
 
 export type InboxEntry = readonly [id: string, signal: StoredSignal]
@@ -58,6 +60,8 @@ export interface UpdateReply {
   /** JSON text. */
   readonly value?: string
   readonly error?: StoredError
+  /** The update was withdrawn. A repeat with its key goes on under this id. */
+  readonly next?: string
 }
 
 /** One reader's position in the inbox of a run. */

@@ -1,0 +1,53 @@
+// A run takes an update, or its caller withdraws it. Each first writes a receipt that excludes the other's
+// (docs/decisions/0223-a-failed-update-has-no-effect.md).
+import { digestOf } from '../../../core/block/digest.ts'
+import type { InboxEntry, RunChange, RunCommit, RunHead } from '../storage/run-store.ts'
+
+const claimedId = (id: string): string => digestOf([id, 'claimed'])
+const withdrawnId = (id: string): string => digestOf([id, 'withdrawn'])
+
+/** A caller that lives withdraws its update itself, so this only allows for different clocks. */
+export const updateGraceMs = 10_000
+/** Receipts outlast the reply, and the time in which a worker may take the update. */
+const spareMs = 60_000
+
+/** An update in an inbox, which may be withdrawn. */
+export interface QueuedUpdate {
+  readonly run: RunHead
+  readonly entry: InboxEntry
+  readonly id: string
+}
+
+function keptUntilMs({ run, entry }: QueuedUpdate, nowMs: number): number {
+  return Math.max(nowMs + run.record.keepMs, entry[1].untilMs ?? 0)
+}
+
+/** Idempotent. */
+export function claimOf(update: QueuedUpdate, nowMs: number): RunCommit {
+  return {
+    expect: [{ is: 'no-receipt', id: withdrawnId(update.id) }],
+    changes: [{ do: 'receipt', id: claimedId(update.id), untilMs: keptUntilMs(update, nowMs) + spareMs }],
+  }
+}
+
+/** Idempotent. */
+export function withdrawalOf(update: QueuedUpdate, nowMs: number): RunCommit {
+  const [{ run, entry, id }, untilMs] = [update, keptUntilMs(update, nowMs)]
+  return {
+    expect: [{ is: 'no-receipt', id: claimedId(id) }],
+    changes: [
+      { do: 'take', path: run.path, id: entry[0], signal: entry[1] },
+      { do: 'receipt', id: withdrawnId(id), untilMs: untilMs + spareMs },
+      ...redirect(id, digestOf([id]), untilMs),
+    ],
+  }
+}
+
+/** Leads repeats of a withdrawn update to the id `next`. Callers of release 0.6 see only the error. */
+export function redirect(id: string, next: string, untilMs: number): RunChange[] {
+  const error = { name: 'Error', message: 'it was withdrawn after its caller gave up' }
+  return [
+    { do: 'receipt', id, untilMs: untilMs + spareMs },
+    { do: 'reply', id, reply: { error, next }, untilMs },
+  ]
+}
