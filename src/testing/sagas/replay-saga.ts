@@ -6,6 +6,7 @@ import { pathOf } from '../../blocks/workflows/model/run-record.ts'
 import { WorkflowRun } from '../../blocks/workflows/engine/workflow-run.ts'
 import { recordOf, type SavedHistory } from '../../blocks/workflows/api/workflow-history.ts'
 import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
+import { warnOnce } from '../../core/contracts/known-options.ts'
 import { checkedSchema } from '../../core/messages/types/checked-data.ts'
 import type { WorkflowSchemas } from '../../blocks/workflows/api/typed-signals.ts'
 import { storedInput } from '../../blocks/workflows/model/stored-input.ts'
@@ -42,11 +43,19 @@ export async function replayWorkflow<Input>(
       isChecked: true,
     }
     const journal = new Journal(parts, unstoredRun(pathOf(history.name, history.id), record))
+    const run = new WorkflowRun(journal, definition)
     const problem =
       input?.refusal !== undefined
         ? `the schema refuses the stored input: ${input.refusal}`
-        : await new WorkflowRun(journal, definition).check(new AbortController().signal)
+        : await run.check(new AbortController().signal)
     if (problem !== undefined) problems.push(`${history.name} ${history.id}: ${problem}`)
+    const change = problem === undefined ? run.stateChange : undefined
+    if (change !== undefined)
+      warnOnce(
+        'ALTHING_CHANGED_STATE',
+        `${history.name} ${change.field}`,
+        `the replay of ${history.name} ${history.id} changes the stored ${change.field} ${change.values}`,
+      )
   }
   if (problems.length === 0) return
   const list = problems.slice(0, shownMax).join('\n')

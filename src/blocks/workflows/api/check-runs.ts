@@ -59,11 +59,11 @@ export class RunCheck {
   async #checkRun(head: RunHead): Promise<void> {
     const { name, id } = placeOf(head.path)
     const replay = this.#definitions.get(name)
-    const { problem, warning } = replay ? await this.#replay(head, replay) : { problem: undefinedReason }
+    const { problem, warning, detail } = replay ? await this.#replay(head, replay) : { problem: undefinedReason }
     this.checked += 1
     if (problem !== undefined) this.failed += 1
     if (problem !== undefined) note(this.problems, name, id, problem)
-    else if (warning !== undefined) note(this.warnings, name, id, warning)
+    else if (warning !== undefined) note(this.warnings, name, id, warning, detail)
   }
 
   async #replay(head: RunHead, replay: DryReplay): ReturnType<DryReplay> {
@@ -90,9 +90,10 @@ export class RunCheck {
   }
 }
 
-function note(findings: Map<string, Finding>, name: string, id: string, given: string): void {
+function note(findings: Map<string, Finding>, name: string, id: string, given: string, detail?: string): void {
   const reason = findings.size < findingsMax || findings.has(`${name}\n${given}`) ? given : 'other reasons'
-  const finding = findings.get(`${name}\n${reason}`) ?? { name, reason, count: 0, ids: [] }
+  const shown = detail === undefined || reason !== given ? reason : `${reason}, in ${id} ${detail}`
+  const finding = findings.get(`${name}\n${reason}`) ?? { name, reason: shown, count: 0, ids: [] }
   findings.set(`${name}\n${reason}`, finding)
   if (finding.count++ < idsMax) finding.ids.push(id)
 }

@@ -22,6 +22,8 @@ export function dryReplayOf(world: World, definition: WorkflowDefinition): DryRe
       record.isInputUnchecked === wasUnchecked
         ? undefined
         : "the schema refuses the stored input, but a run from before compatibility '0.7' goes on with it"
-    return { problem: problem ?? failure, warning }
+    const change = run.stateChange
+    if (change === undefined) return { problem: problem ?? failure, warning }
+    return { problem, warning: `the replay changes the stored ${change.field}`, detail: change.values }
   }
 }

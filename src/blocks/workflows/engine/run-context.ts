@@ -41,6 +41,7 @@ import { checkOptionNames } from '../../../core/contracts/call-options.ts'
 import { pointOfNoReturn } from './replay.ts'
 import { lockKeyOf, type RunChange, type UpdateReply } from '../storage/run-store.ts'
 import { placeOf, type RunRecord, stepKeyOf } from '../model/run-record.ts'
+import { StateDrift } from './state-drift.ts'
 import { type IssuedToken, newToken, TokenWaits } from './tokens.ts'
 import type { ReceivedUpdate } from './updates.ts'
 
@@ -61,12 +62,14 @@ export class RunContext implements WorkflowContext {
   readonly record: RunRecord
   /** Of `continueAsNew`, as JSON. */
   nextInput: string | undefined
+  readonly drift: StateDrift
   readonly #execution: Execution
   #state: string | undefined
 
   constructor(execution: Execution) {
     this.id = placeOf(execution.journal.path).id
     this.record = execution.record
+    this.drift = new StateDrift(execution.record)
     this.#execution = execution
   }
 
@@ -283,13 +286,14 @@ export class RunContext implements WorkflowContext {
   }
 
   setState(value: unknown): void {
-    const { attempts, lifecycle, record } = this.#execution
+    const { attempts, lifecycle, record, calls } = this.#execution
     const state = inputText(
       this.#execution.setting,
       'state',
       checkLoss(this.#execution.setting, 'state', value),
       valueBytesMax,
     )
+    if (!calls.hasAdvanced) this.drift.see(state)
     if (!this.#isReplaying) lifecycle.note({ isSharedByStep: attempts.size > 0 || undefined })
     else if (record.isSharedByStep === true) return
     this.#state = state

@@ -382,6 +382,7 @@ function definitionOf(
     reportParked,
     defaults: workflowDefaults(options),
     refusals: new RefusalLog(world),
+    changedFields: new Set(),
     parkAfter: wholeNumber('parkAfter', parkAfter, 1, Number.MAX_SAFE_INTEGER),
     retriesParked: options.parkAfter === undefined,
   }

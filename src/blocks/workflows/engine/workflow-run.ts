@@ -19,6 +19,7 @@ import type { StandardSchema } from '../../../core/schemas/standard-schema.ts'
 import type { RunRecord } from '../model/run-record.ts'
 import { storedInput } from '../model/stored-input.ts'
 import type { Patch } from './replay.ts'
+import type { StateChange } from './state-drift.ts'
 import { restingTurn, type UncountedState } from './turns.ts'
 
 export interface WorkflowDefinition {
@@ -35,6 +36,8 @@ export interface WorkflowDefinition {
   readonly abortOnCancel?: boolean | undefined
   readonly defaults?: WorkflowDefaults
   readonly refusals?: RefusalLog
+  /** The fields of the state whose change by a replay this process has logged. */
+  readonly changedFields?: Set<string>
   readonly schema?: StandardSchema | undefined
   /** The function is the user's, and must reach every step of its history. */
   readonly isChecked: boolean
@@ -44,6 +47,7 @@ class RefusedInput extends Error {}
 
 /** A shorter run is cheaper to replay than to pass on. */
 const stickyFrom = 200
+const maxChangedFields = 20
 const maxTrialReplays = 32
 const bugPauses = { minMs: 1_000, maxMs: 60_000 }
 
@@ -102,6 +106,7 @@ export class WorkflowRun {
       if (this.#logMisfit !== undefined || this.#lostCompensation !== undefined) await onMisfit?.()
       this.#logMisfit?.()
       this.#logMisfit = undefined
+      if (this.#tasks === 1) this.#logStateChange()
       if (execution.pass.watchers.size > 0) await execution.pass.rest()
       if (execution.hasYielded && record.parked === undefined) return await journal.rest(0)
       if (this.#result !== undefined && execution.goesOn())
@@ -123,6 +128,22 @@ export class WorkflowRun {
       endTask()
       if (execution.attempts.size > 0) await this.#outwaitAttempts()
     }
+  }
+
+  /** Ask after the replay. */
+  get stateChange(): StateChange | undefined {
+    const { replay, record } = this.#execution
+    return replay.isOver && record.bug === undefined ? this.#context.drift.change : undefined
+  }
+
+  #logStateChange(): void {
+    const [field, logged] = [this.stateChange?.field, this.definition.changedFields]
+    if (field === undefined || logged === undefined || logged.has(field)) return
+    if (logged.size === maxChangedFields) return
+    logged.add(field)
+    const hint = 'guard the change with workflow.patched, or compute the value in a step'
+    const message = "a replay has changed a workflow's stored state, and may do so in other runs"
+    this.#execution.log('warn', message, `the code now computes another ${field}`, { hint })
   }
 
   /** The wall time of the next task. */
