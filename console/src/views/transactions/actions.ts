@@ -40,6 +40,8 @@ export interface Plan {
   readonly steps: readonly StepPlan[]
   /** The operator must choose whether these steps run again. */
   readonly undecided: readonly string[]
+  /** The waits whose signals and updates a restart forgets. */
+  readonly drops?: readonly string[]
   /** Absent for a single workflow. */
   readonly sum?: Readonly<Record<'changed' | 'unchanged' | 'failed', number> & { error: string }>
   readonly hasMore?: boolean
@@ -66,13 +68,15 @@ export async function previewOne(run: Run, { action, step, result, repeat, keep 
     repeats = [],
     keeps = [],
     undecided = [],
+    drops,
   } = await (action === 'resume'
     ? resume({ ...dry, repeat, keep, skip: step, result })
     : action === 'skip'
-      ? skipPlan(run).then((plan) => ({ ...plan, undecided: [] }))
+      ? skipPlan(run).then((plan) => ({ ...plan, undecided: [], drops: [] }))
       : restart({ ...dry, step }))
   return {
     undecided,
+    drops,
     steps: [
       ...repeats.map((name) => ({ name, repeats: 1, keeps: 0 })),
       ...keeps.map((name) => ({ name, repeats: 0, keeps: 1 })),
@@ -84,7 +88,7 @@ export async function previewOne(run: Run, { action, step, result, repeat, keep 
 export async function applyToAll(
   query: Query,
   asked: Asked & { readonly dryRun?: true },
-): Promise<Required<Plan>> {
+): Promise<Required<Omit<Plan, 'drops'>>> {
   const sum = { changed: 0, unchanged: 0, failed: 0, error: '' }
   const steps = new Map<string, StepPlan>()
   const undecided = new Set<string>()

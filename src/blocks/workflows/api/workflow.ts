@@ -558,7 +558,8 @@ export class Workflow<Input = unknown, Result = unknown> {
   ): Promise<Plan> // Generic, so that a test double may still return nothing.
   /**
    * Runs a workflow again from `step`, or from its start, whatever its state. The repeated steps get new
-   * idempotency keys, and their earlier effects are not undone. To repeat only what failed, use {@link resume}.
+   * idempotency keys, and their earlier effects are not undone. Signals and updates that they took are dropped: a
+   * dry run and the log name them. To repeat only what failed, use {@link resume}.
    */
   restart(id: string, options?: CallOptions & { readonly step?: string }): Promise<void>
   async restart(

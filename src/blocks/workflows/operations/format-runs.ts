@@ -51,12 +51,20 @@ export function moreText(cursor: string | undefined): string {
   return cursor === undefined ? '' : `there may be more: add --cursor "${cursor}"\n`
 }
 
-export function formatPlan({ repeats = [], keeps: kept = [], undecided }: Partial<RerunPlan>): string {
-  return textLines([
-    `runs again: ${repeats.join(', ') || 'no step; if a result has caused the failure, resume with --repeat STEP'}`,
-    `keeps: ${kept.join(', ') || 'no step'}`,
-    ...(undecided ? [`needs --repeat or --keep: ${undecided.join(', ')}`] : []),
-  ])
+export function formatPlan({ repeats = [], keeps: kept = [], undecided, drops }: Partial<RerunPlan>): string {
+  return (
+    textLines([
+      `runs again: ${repeats.join(', ') || 'no step; if a result has caused the failure, resume with --repeat STEP'}`,
+      `keeps: ${kept.join(', ') || 'no step'}`,
+      ...(undecided ? [`needs --repeat or --keep: ${undecided.join(', ')}`] : []),
+    ]) + formatDrops(drops)
+  )
+}
+
+export function formatDrops(drops: RerunPlan['drops']): string {
+  return drops
+    ? `warning: drops these signals and updates, which you must send again: ${drops.join(', ')}\n`
+    : ''
 }
 
 export function formatSkipPlan({ applies, skips, repeats, isSafe }: SkipPlan): string {

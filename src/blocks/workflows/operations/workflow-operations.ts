@@ -17,6 +17,7 @@ import {
 } from '../../../core/block/operation-fields.ts'
 import {
   actionsText,
+  formatDrops,
   formatHistory,
   formatList,
   formatPage,
@@ -91,6 +92,10 @@ const plan = z.object({
   repeats: z.array(words).describe('in a reply to restart or resume: the steps that run again'),
   keeps: z.array(words).describe('in a reply to restart or resume: the steps that keep their results'),
   undecided: z.array(words).optional().describe('in a reply to resume: the steps that need repeat or keep'),
+  drops: z
+    .array(words)
+    .optional()
+    .describe('in a reply to restart: the waits whose signals and updates are forgotten'),
 })
 
 /** Generated clients expect this one type from `restart` too. */
@@ -471,10 +476,18 @@ export const operations = {
     answer: status,
     run: async ({ workflows, runs }, { name, id, ...given }, call) => {
       const workflow = workflows.open(name)
-      const done = await acts.restart(workflow, id, given, limitsOf(call)).catch(suggesting(runs, name, call))
-      return { ...(await workflow.status(id, limitsOf(call))), ...(typeof done === 'object' && done) }
+      const { step, dryRun } = given
+      const plan = await workflow
+        .restart(id, { ...limitsOf(call), step, dryRun: true })
+        .catch(suggesting(runs, name, call))
+      if (!dryRun) await workflow.restart(id, { ...limitsOf(call), step })
+      return {
+        ...(await workflow.status(id, limitsOf(call))),
+        ...(dryRun ? plan : plan.drops && { drops: plan.drops }),
+      }
     },
-    show: (answer, { dryRun }) => (dryRun ? formatPlan(answer) : 'restart accepted\n'),
+    show: (answer, { dryRun }) =>
+      dryRun ? formatPlan(answer) : `restart accepted\n${formatDrops(answer.drops)}`,
   }),
   terminate: action('terminate', 'stop a workflow immediately and release its locks, without compensation', {
     reason: details.reason,

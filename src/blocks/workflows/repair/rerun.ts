@@ -19,6 +19,11 @@ export interface RerunPlan {
    * A resume fails until `repeat` or `keep` names each. Absent if there are none.
    */
   readonly undecided?: readonly string[]
+  /**
+   * The waits whose signals and updates a restart forgets. The run waits for them again, so send them again.
+   * Absent if there are none.
+   */
+  readonly drops?: readonly string[]
 }
 
 /** Without steps. It has the same random values, and its whole `timeout` again. */

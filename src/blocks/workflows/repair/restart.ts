@@ -4,6 +4,9 @@ import { cancelChild, runningChildren, interruptTask, stepNamed } from './operat
 import { replaceRun, rerunOf, type RerunPlan } from './rerun.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { hasEnded, placeOf, type RunRecord, type StepRecord, stepKeyOf } from '../model/run-record.ts'
+import { logFieldsOf } from '../model/run-word.ts'
+
+const loggedDrops = 20
 
 /** Forgets the steps from this one on, and runs them again under new idempotency keys. Their effects are not undone. */
 export async function restart(
@@ -18,13 +21,23 @@ export async function restart(
     const { record } = found
     const count = keptSteps(path, record, from)
     const repeats = ({ index, state }: StepRecord): boolean => index >= count || state === 'open'
+    const drops = record.steps
+      .slice(count)
+      .flatMap(({ kind, state, name }) => (kind === 'wait' && state === 'done' ? name : []))
     const plan = {
       repeats: record.steps.filter(repeats).map(({ name }) => name),
       keeps: record.steps.filter((step) => !repeats(step)).map(({ name }) => name),
+      ...(drops.length > 0 && { drops }),
     }
     if (isDry) return plan
     if (!hasEnded(record)) await interruptTask(parts, found)
     if (!(await replaceRun(parts, found, restarted(parts, record, count), {}, options))) continue
+    if (drops.length > 0)
+      parts.world.logger.log('warn', 'a restart has dropped signals or updates; send them again', {
+        ...logFieldsOf(parts.world, path),
+        count: drops.length,
+        waits: drops.slice(0, loggedDrops).join(', '),
+      })
     await Promise.all(runningChildren(record.steps.slice(count)).map((child) => cancelChild(parts, child)))
     return plan
   }

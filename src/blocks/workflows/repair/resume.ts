@@ -164,7 +164,7 @@ async function planOf(
   path: string,
   { next, undecided }: Resumed,
   options?: CallOptions,
-): Promise<Required<RerunPlan>> {
+): Promise<Required<Omit<RerunPlan, 'drops'>>> {
   const plan = { repeats: [] as string[], keeps: [] as string[], undecided: [...undecided] }
   await assertWorkersResume(parts, path, next, options)
   for (const { name, state, child } of next.steps) {

@@ -7,7 +7,7 @@ import { stepNamed } from './operator-actions.ts'
 import type { RerunPlan } from './rerun.ts'
 
 /** What a skip would do. */
-export interface SkipPlan extends Omit<RerunPlan, 'undecided'> {
+export interface SkipPlan extends Omit<RerunPlan, 'undecided' | 'drops'> {
   /** False if there is nothing to skip. */
   readonly applies: boolean
   /** The step that is marked as done, the wait whose signal is dropped, or up to ten recorded steps that the code no longer reaches. */
