@@ -156,8 +156,8 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'workflow-final-step-gives-up',
     file: 'blocks/workflows/model/lifecycle.ts',
-    find: 'work !== step || record.isFinal === true ||',
-    replace: 'work !== step ||',
+    find: '(record.isFinal === true && !isVerdict) ||',
+    replace: '',
     source: 'past the point of no return, a step must succeed',
     test: 'blocks/workflows/lifecycle.test.ts',
   },

@@ -23,6 +23,8 @@ export class LongLifeBed {
   readonly #store: Store
   readonly #jobs: CrashingJobs
   readonly #postgres: PostgresPlace | undefined
+  /** Whether the current process reaches the store. */
+  link = { isCutOff: false }
   #service: TransactionService | undefined
 
   static async run(
@@ -58,7 +60,7 @@ export class LongLifeBed {
   /** A new process takes the place of the last. */
   async process(compatibility: Compatibility = newestRelease): Promise<TransactionService> {
     await this.#stop()
-    const { store, jobs } = this.#jobs.reachedBy({ isCutOff: false })
+    const { store, jobs } = this.#jobs.reachedBy((this.link = { isCutOff: false }))
     const parts = partsOfClient({ store, world: this.#world }, { compatibility })
     return (this.#service = new TransactionService(parts, jobs))
   }

@@ -2,6 +2,7 @@
 import { expect } from 'vitest'
 import type { Workflow, WorkflowContext, WorkflowStepOptions } from '../../src/blocks/workflows/index.ts'
 import { reject } from '../../src/core/retries/retry-errors.ts'
+import { loanLives } from './loan-lives.ts'
 import type { LongLifeBed } from './long-life-bed.ts'
 import { dayMs, hourMs, minuteMs } from './trouble.ts'
 
@@ -201,6 +202,7 @@ async function restoredKeys(bed: LongLifeBed): Promise<void> {
 }
 
 export const longLives = {
+  ...loanLives,
   'a step outlasts an outage, unless it has a limit or gets a verdict': outage,
   'a bug before the first step parks the run, also beside an older setting': earlyBug,
   'failed and unresolved runs are kept for 90 days, unless keepFor is set': retention,

@@ -4,8 +4,11 @@ import { z } from 'zod'
 import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import type { Compatibility } from '../../core/contracts/world.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
+import { testWorkflow } from '../../testing/sagas/test-saga.ts'
 import { open } from '../althing.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
+import { recordOf } from './api/workflow-history.ts'
+import { dryReplayOf } from './engine/dry-replay.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'
 
 function serviceOf(app: App, compatibility: Compatibility = '0.7') {
@@ -66,6 +69,91 @@ test('the runs of signalWithStart take turns by runKey, also one that an unread 
     expect(found.transactions.map(({ id }) => id)).toEqual(['a', 'b'])
     expect((await carts.history('a', { run: 1 })).steps[0]?.result).toBe('lamp')
     await expect(carts.signalWithStart('c', 'add', 1, { runKey: '' })).rejects.toThrow('runKey')
+  }))
+
+test('refused, withdrawn and repeated updates and a late decline, wherever the worker crashes', () =>
+  testWorkflow(
+    async ({ althing, sleep: pass }) => {
+      const charged = new Map<string, number>()
+      const loans = althing.workflows.open('loan', async (workflow) => {
+        await workflow.pointOfNoReturn()
+        await workflow.waitFor('approved')
+        const update = await workflow.waitForUpdate<{ cents: number }>('repay')
+        const { cents } = update.value
+        const fee = await workflow.step('card', () => Promise.reject(declined())).catch(() => 15)
+        await workflow.step('bank', ({ key }) => void charged.set(key, cents + fee))
+        await update.reply(cents + fee)
+      })
+      await loans.start(null, { id: 'a' })
+      const repay = async (key: string, value: unknown) => {
+        const reply = loans
+          .update('a', 'repay', value, { key, timeout: '1h' })
+          .catch(({ code }: { code: string }) => code)
+        await pass('10m')
+        return await reply
+      }
+      const caller = new AbortController()
+      const early = loans
+        .update('a', 'repay', { cents: 300 }, { key: 'good', signal: caller.signal })
+        .catch((thrown: unknown) => thrown)
+      await pass('1s')
+      caller.abort()
+      expect(await early).toMatchObject({ outcome: 'none' })
+      await loans.signal('a', 'approved')
+      expect(await repay('bad', null)).toBe('failed')
+      expect(charged.size).toBe(0)
+      expect(await repay('good', { cents: 300 })).toBe(315)
+      expect([...charged.values()]).toEqual([315])
+    },
+    { crashes: true, compatibility: '0.7' },
+  ))
+
+test('a replay that changes the stored state is logged once, unless it only adds fields', () =>
+  simulate(async (app) => {
+    const { service, lines } = serviceOf(app)
+    const loanOf = (state: object) => async (workflow: WorkflowContext) => {
+      workflow.setState({ balance: 300 })
+      await workflow.step('charge', () => {})
+      workflow.setState(state)
+      await workflow.waitFor('repay')
+      workflow.setState({ balance: 0 })
+    }
+    let loans = service.open('loan', loanOf({ balance: 315 }))
+    for (const id of ['a', 'b', 'c']) await loans.start(null, { id })
+    await sleep(app.world, 1_000)
+    const repay = async (id: string, state: object) => {
+      loans = service.open('loan', loanOf(state), { replace: true })
+      for (const each of id) await loans.signal(each, 'repay')
+      await sleep(app.world, 1_000)
+    }
+    await repay('a', { currency: 'EUR', balance: 315 })
+    expect(lines).toEqual([])
+    const history = await loans.history('b')
+    await repay('bc', { balance: 340 })
+    expect(lines).toEqual([expect.stringContaining("warn: a replay has changed a workflow's stored state")])
+    const definition = { body: loanOf({ balance: 340 }), parkAfter: 1, isChecked: true }
+    expect(
+      await dryReplayOf(app.world, definition)('loan/b', recordOf(history), new AbortController().signal),
+    ).toEqual({
+      warning: 'the replay changes the stored state.balance',
+      detail: 'from 315 to 340',
+    })
+  }))
+
+test('a restart names the signals and updates that it drops', () =>
+  simulate(async (app) => {
+    const { service, lines } = serviceOf(app)
+    const loans = service.open('loan', async (workflow) => {
+      await workflow.waitFor('approved')
+      await workflow.step('welcome', () => {})
+      for (;;) await (await workflow.waitForUpdate('holiday')).reply('granted')
+    })
+    await loans.signalWithStart('a', 'approved', true)
+    await loans.update('a', 'holiday')
+    expect((await loans.restart('a', { dryRun: true })).drops).toEqual(['approved', 'holiday'])
+    expect((await loans.restart('a', { step: 'welcome', dryRun: true })).drops).toEqual(['holiday'])
+    await loans.restart('a', { step: 'welcome' })
+    expect(lines).toContain('warn: a restart has dropped signals or updates; send them again')
   }))
 
 test('bad options are refused before anything starts', () =>

@@ -6,9 +6,12 @@ export type DryReplay = (
   path: string,
   record: object,
   signal: AbortSignal,
-) => Promise<{ readonly problem?: string | undefined; readonly warning?: string | undefined
-/** What the warning means for this run. */
-readonly detail?: string }>
+) => Promise<{
+  readonly problem?: string | undefined
+  readonly warning?: string | undefined
+  /** What the warning means for this run. */
+  readonly detail?: string
+}>
 
 /** What the command hears from the application. */
 export interface DryStart {

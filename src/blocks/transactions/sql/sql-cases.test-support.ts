@@ -74,6 +74,27 @@ export function testSql<Connection>(databaseOf: () => SqlDatabase<Connection>) {
       ),
   )
 
+  test('a step that has failed past the point of no return is retried, and commits once', () =>
+    testSaga(
+      async ({ althing, sleep }) => {
+        const database = databaseOf()
+        const { add, read } = await booksIn(database)
+        let failures = 2
+        const book = async (db: Connection) => {
+          await add(db, 'final', { balance: 1 })
+          if (failures-- > 0) throw new Error('down')
+        }
+        const flow = althing.workflows.open('final', async (workflow) => {
+          await workflow.pointOfNoReturn()
+          await workflow.transaction('book', database, book, { attempts: 1 })
+        })
+        const { id } = await flow.start(null)
+        await sleep('1m')
+        expect([(await flow.status(id)).state, (await read('final')).balance]).toEqual(['completed', 1])
+      },
+      { compatibility: '0.7' },
+    ))
+
   test('a dropped table comes back', async () => {
     const database = databaseOf()
     const inbox = await (await opened()).transactions.inbox(database, { table: 'dropped' })

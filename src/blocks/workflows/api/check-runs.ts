@@ -59,7 +59,9 @@ export class RunCheck {
   async #checkRun(head: RunHead): Promise<void> {
     const { name, id } = placeOf(head.path)
     const replay = this.#definitions.get(name)
-    const { problem, warning, detail } = replay ? await this.#replay(head, replay) : { problem: undefinedReason }
+    const { problem, warning, detail } = replay
+      ? await this.#replay(head, replay)
+      : { problem: undefinedReason }
     this.checked += 1
     if (problem !== undefined) this.failed += 1
     if (problem !== undefined) note(this.problems, name, id, problem)
@@ -90,7 +92,13 @@ export class RunCheck {
   }
 }
 
-function note(findings: Map<string, Finding>, name: string, id: string, given: string, detail?: string): void {
+function note(
+  findings: Map<string, Finding>,
+  name: string,
+  id: string,
+  given: string,
+  detail?: string,
+): void {
   const reason = findings.size < findingsMax || findings.has(`${name}\n${given}`) ? given : 'other reasons'
   const shown = detail === undefined || reason !== given ? reason : `${reason}, in ${id} ${detail}`
   const finding = findings.get(`${name}\n${reason}`) ?? { name, reason: shown, count: 0, ids: [] }

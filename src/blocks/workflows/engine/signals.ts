@@ -119,7 +119,12 @@ async function toOpenRun(
         do: 'send',
         path,
         id,
-        signal: { signal: name, value, untilMs, start: passesStartOn && start ? withoutTurn(start) : undefined },
+        signal: {
+          signal: name,
+          value,
+          untilMs,
+          start: passesStartOn && start ? withoutTurn(start) : undefined,
+        },
       },
     ],
     wake: { ...wake, id: jobOfSignal(id) },

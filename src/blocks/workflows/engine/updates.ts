@@ -51,8 +51,7 @@ export async function sendUpdate(
   const [name, key] = [updatePrefix + update.name, update.key ?? jobs.newId()]
   const untilMs = keeps(world, 'failed-updates') ? undefined : world.clock.wallMs() + timeoutMs
   const firstId = sentIdOf(path, name, key)
-  const workflow = Object.values(placeOf(path)).join(' ')
-  const what = `update "${update.name}"`
+  const [workflow, what] = [Object.values(placeOf(path)).join(' '), `update "${update.name}"`]
   const send = async (id: string): Promise<void> => {
     const value = `{"id":"${id}"${update.value === '' ? '' : `,"value":${update.value}`}}`
     const signal = { ...update, name, value, key, untilMs, sentId: id }
@@ -67,7 +66,9 @@ export async function sendUpdate(
   const timer = world.timers.after(timeoutMs, () => over.abort())
   const awaitReply = async (): Promise<UpdateReply | undefined> => {
     try {
-      const replied = withAnySignal([over.signal, options.signal], (signal) => parts.replied(path, id, signal))
+      const replied = withAnySignal([over.signal, options.signal], (signal) =>
+        parts.replied(path, id, signal),
+      )
       return (await keepingAlive(world, replied)) ?? (await runs.reply(id))
     } catch (cause) {
       const isLate = over.signal.aborted
@@ -80,13 +81,14 @@ export async function sendUpdate(
       throw new AlthingError(error.code, `${error.message}. ${fateTexts[fate]}`, {
         outcome,
         cause: error.cause,
+        retryable: error.retryable,
         details: { key },
       })
     }
   }
   let reply: UpdateReply | undefined
   try {
-    while ((reply = await awaitReply())?.next !== undefined) {
+    for (reply = await awaitReply(); reply?.next !== undefined; reply = await awaitReply()) {
       id = reply.next
       await leadTo(parts, path, firstId, id, options)
       await send(id)
@@ -94,6 +96,10 @@ export async function sendUpdate(
   } finally {
     timer.cancel()
   }
+  return valueOf(reply, workflow, what)
+}
+
+function valueOf(reply: UpdateReply | undefined, workflow: string, what: string): unknown {
   if (reply === undefined)
     throw new AlthingError('conflict', `${workflow} ended without replying to ${what}`, {
       outcome: 'unknown',

@@ -306,7 +306,8 @@ export class WorkflowRun {
     const [execution, last] = [this.#execution, this.#lastMessage]
     const id = updateIdIn(last?.step.result)
     const isOfStep = isAlthingError(error) && error.details?.['step'] !== undefined
-    if (last === undefined || id === undefined || isOfStep || wishOf(error).reason === 'rejected') return false
+    if (last === undefined || id === undefined || isOfStep || wishOf(error).reason === 'rejected')
+      return false
     execution.log('error', 'a workflow refused an update that made it throw', error, { step: last.step.name })
     this.journal.inbox.reply(id, { error: storedError(execution.setting, error) }, execution.record.keepMs)
     execution.lifecycle.waitAgain(last.step)

@@ -406,13 +406,17 @@ export class Lifecycle {
     if (isClean) step.undo = undefined
     if (!isRejected && this.#rules.awaitsRepair) record.hasExhaustedStep = true
     if (this.#rules.keepsFailures) step.isDeclined = (isRejected && !failure.isInferred) || undefined
-    if (record.isFinal === true) {
-      const { delayMs: soonMs } = decideRetry({ ...policy, attempts: policy.parkAfter }, counted, failure.wish)
-      const pauseMs = soonMs ?? (policy.retriesParked === true ? this.#slowPauseMs(failure.wish) : undefined)
-      step.retryAtMs = isRejected || pauseMs === undefined ? undefined : this.#nowMs + pauseMs
-    }
+    step.retryAtMs = isRejected ? undefined : this.#retryAtMs(policy, counted, failure.wish)
     this.fail(step, { cause })
     return isRejected ? 'declined' : 'failed'
+  }
+
+  /** Past the point of no return: when work that must succeed would be tried next. */
+  #retryAtMs(policy: Policy, counted: number, wish: RetryWish): number | undefined {
+    if (this.#record.isFinal !== true) return undefined
+    const { delayMs } = decideRetry({ ...policy, attempts: policy.parkAfter }, counted, wish)
+    if (delayMs === undefined && policy.retriesParked !== true) return undefined
+    return this.#nowMs + (delayMs ?? this.#slowPauseMs(wish))
   }
 
   /** Whether the function gets a verdict on this step even past the point of no return. */
@@ -566,7 +570,8 @@ export class Lifecycle {
     record.expected = expectedRange(record)
     this.#forgetOutcome(step)
     this.#change(step, { atMs: this.#nowMs, failures: 0 })
-    for (const field of ['dueMs', 'error', 'child', 'retryAtMs', 'isOverdue'] as const) step[field] = undefined
+    for (const field of ['dueMs', 'error', 'child', 'retryAtMs', 'isOverdue'] as const)
+      step[field] = undefined
     if (record.checkedFrom !== undefined && record.steps.at(-1) !== step)
       record.checkedFrom = record.steps.length
   }
