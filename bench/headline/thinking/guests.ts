@@ -20,7 +20,7 @@ export async function askFor(seconds: number, address: string, population: Popul
   const waits: Promise<number>[] = []
   for (let question = 0; question < seconds * questionsPerSecond; question++) {
     const dueMs = startMs + (1_000 * question) / questionsPerSecond
-    await sleep(dueMs - performance.now())
+    await sleep(Math.max(0, dueMs - performance.now()))
     const agent = population.handleOf(Math.floor(random.float() * population.agents))
     const asked = ask(
       address,

@@ -65,7 +65,7 @@ interface WorkSource extends WorkPlace {
   endOutput?(id: string): Promise<void>
   /** Those of the running hooks, by {@link noticeQueueOf}. */
   readonly shortcuts?: Map<string, Shortcut> | undefined
-  isBusy?(): boolean
+  isBusy(): boolean
 }
 
 const noticeQueue = { perKey: { concurrency: 1 }, attempts: 20, backoff: { max: '5m' }, results: { max: 0 } }
@@ -182,7 +182,7 @@ export class Endings implements WorkPort {
   }
 
   isBusy(): boolean {
-    return this.#source.isBusy?.() === true
+    return this.#source.isBusy()
   }
 
   async endingOf(notice: Notice): Promise<Ending> {

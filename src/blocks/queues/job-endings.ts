@@ -29,7 +29,7 @@ export function jobOutcome({ state, note = '' }: StoredJob | JobChange, result?:
 export function jobEndings(
   link: QueueLink,
   openQueue: OpenNotices,
-  erase: (id: string) => Promise<unknown>,
+  own: { erase(id: string): Promise<unknown>; isBusy(): boolean },
 ): Endings {
   const { store, world, keys } = link
   const find = async (id: string) => {
@@ -38,5 +38,14 @@ export function jobEndings(
     const hasEnded = ['completed', 'cancelled', 'dead'].includes(job.state)
     return { owner: ownedJob(keys, job)?.owner, outcome: hasEnded ? jobOutcome(job) : undefined }
   }
-  return new Endings({ store, world, kind: 'job', name: keys.name, queue: keys.name, openQueue, find, erase })
+  return new Endings({
+    store,
+    world,
+    kind: 'job',
+    name: keys.name,
+    queue: keys.name,
+    openQueue,
+    find,
+    ...own,
+  })
 }

@@ -224,7 +224,8 @@ export class Queue<Payload = unknown, Result = unknown> {
     this.#overview = parts.overview
     const erase = async (id: string) =>
       (await this.cancel(id)) || (await this.dropDeadLetter(id).catch(ifError('not-found')))
-    this.#endings = jobEndings(parts.link, parts.openQueue, erase)
+    const isBusy = (): boolean => [...this.#workers].some((worker) => worker.hasBacklog)
+    this.#endings = jobEndings(parts.link, parts.openQueue, { erase, isBusy })
     workPorts.set(this, this.#endings)
   }
 

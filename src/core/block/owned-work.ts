@@ -75,7 +75,7 @@ export interface WorkPort extends Pick<Ending, 'kind' | 'name'> {
   readonly store: Store
   /** `token` grows with each delivery. Work that ends in this process may use `shortcut` for its first notice. */
   listen(hook: string, hear: (notice: Notice, token: number) => unknown, shortcut?: Shortcut): EndingHook
-  /** This process works on it, and has no room for more. */
+  /** This process works on it, and is behind. */
   isBusy(): boolean
   endingOf(notice: Notice): Promise<Ending>
   /** Sends the ending `duplicate`, unless the open work with this id is the owner's. */

@@ -4,6 +4,7 @@ import { type Notice, workPorts } from '../../../core/block/owned-work.ts'
 import { type App, overriding, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
 import { withCompatibility } from '../../../core/contracts/compatibility.ts'
 import type { Operation, Store } from '../../../core/contracts/store.ts'
+import { QueueService } from '../../queues/queue-service.ts'
 import { TransactionService } from '../../transactions/transaction-service.ts'
 import { ActorService } from '../actor-service.ts'
 import { idsOf } from '../actors.test-support.ts'
@@ -203,6 +204,25 @@ test('a full worker slows timers down only in a process that is never idle, and 
   for (let n = 0; n < 600; n++) window.enter('outbox', `${n}`)
   expect([window.room, roomAfter(0), roomAfter(0)]).toEqual([16, 16, 512])
 })
+
+test.each(['workflow', 'queue'])('the worker of a %s is behind until its backlog has begun', (kind) =>
+  simulate(async (app) => {
+    const seen: (boolean | undefined)[] = []
+    const work = async () => {
+      await sleep(app.world, 1 + (seen.length % 7))
+      seen.push(workPorts.get(handle)?.isBusy())
+    }
+    const [workflows, queue] = [new TransactionService(app), new QueueService(app).open('turn')]
+    for (const id of idsOf(100))
+      await (kind === 'queue' ? queue.add(null) : workflows.open('turn').start(null, { id }))
+    const options = { concurrency: 10 }
+    const handle = kind === 'queue' ? queue : workflows.open('turn', (run) => run.step('work', work), options)
+    if (kind === 'queue') queue.process(work, options)
+    await sleep(app.world, 10_000)
+    expect(seen.slice(0, 70)).toEqual(idsOf(70).map(() => true))
+    expect([seen.length, workPorts.get(handle)?.isBusy()]).toEqual([100, false])
+  }),
+)
 
 test('an ending whose shortcut is refused takes the queue, and repeats no step', () =>
   simulate(async (app) => {

@@ -210,10 +210,11 @@ export class RunDriver {
     }
   }
 
-  /** Whether this process's worker for the queue runs as many tasks as it may. */
+  /** Whether this process's worker for the queue is behind. A fast one has free slots all the same, until its next claim. */
   isBusy(queue: string): boolean {
     const definition = this.#definitions.get(queue)
-    return definition !== undefined && this.#shares.get(definition)?.isFull === true
+    if (definition === undefined) return false
+    return this.#shares.get(definition)?.isFull === true || this.parts.jobs.hasBacklog?.(queue) === true
   }
 
   /** Of a workflow that this process has just started. Resolves with its end, or with `undefined` if the store must be asked. */

@@ -168,6 +168,8 @@ export interface RunJobs {
   work(queue: string, concurrency: number, handle: Handler<RunJob>, store: DataHandler): void
   /** This many of the queue's tasks wait for a budget, and do not count towards its `concurrency`. */
   lend?(queue: string, count: number): void
+  /** Whether jobs may be waiting for this process's worker. */
+  hasBacklog?(queue: string): boolean
   schedules(queue: string): Schedules
   /** The start that this schedule repeats, if it is stored. */
   repeatedStart?(queue: string, id: string, options: CallOptions): Promise<RepeatedStart | undefined>
