@@ -30,6 +30,8 @@ const settledMax = 2 * 1024
 /** Steps in flight stay in the record up to this size. So their retries add no pages, and a list of workflows shows them. */
 const unsettledMax = 32 * 1024
 const pageMax = 96 * 1024
+/** Each takes two of a transaction's operations. */
+const sweptAtOnce = 60
 const expiryPrefix = `${transactionsPrefix}history-expiry/`
 
 /** The key of a record as it was last read or written. Without a revision, only its value is known. */
@@ -251,16 +253,20 @@ export function expireHistory(record: StoredRecord, untilMs: number): Operation[
 
 export const endedHistories = {
   async sweep(store: Store, nowMs: number, signal: AbortSignal): Promise<void> {
-    const due = { key: expiryPrefix, end: expiryPrefix + sortable(nowMs), limit: 100, skipCount: true }
+    const due = {
+      key: expiryPrefix,
+      end: expiryPrefix + sortable(nowMs),
+      limit: sweptAtOnce,
+      skipCount: true,
+    }
     for (let more = true; more; ) {
       const page = await store.range(due, { signal })
+      if (page.kvs.length === 0) return
       // Their records were written with them and are due too. None may outlive its pages.
-      if (page.kvs.length > 0) await endedRuns.sweep(store, nowMs, signal)
-      for (const { key } of page.kvs)
-        await store.txn(
-          { then: [deleteKey(key), deletePages(key.slice(key.lastIndexOf('/') + 1))] },
-          { signal },
-        )
+      await endedRuns.sweep(store, nowMs, signal)
+      const entries = page.kvs.map(({ key }) => key)
+      const nonces = new Set(entries.map((key) => key.slice(key.lastIndexOf('/') + 1)))
+      await store.txn({ then: [...entries.map(deleteKey), ...[...nonces].map(deletePages)] }, { signal })
       more = page.more
     }
   },
