@@ -13,6 +13,11 @@ export class StoreAudit {
   readonly all: Stock = { count: 0, bytes: 0 }
   readonly posts: Stock = { count: 0, bytes: 0 }
   readonly memories: Stock = { count: 0, bytes: 0 }
+  /** Those that keep a turn's start from being repeated, with their entries in the index of expiry. */
+  readonly receipts: Stock = { count: 0, bytes: 0 }
+  /** Each mind lists its turns of the last hour, and a few more. */
+  readonly ownedTurns: Stock = { count: 0, bytes: 0 }
+  histories = 0
   timers = 0
   runs = 0
   doubledPosts = 0
@@ -56,6 +61,11 @@ export class StoreAudit {
       count(this.posts)
       this.#addPost(JSON.parse(value) as Post)
     } else if (/^\/althing\/transactions\/(open|ended)\//.test(key)) this.runs += 1
+    else if (key.startsWith('/althing/transactions/history-expiry/')) this.histories += 1
+    else if (key.startsWith('/althing/transactions/sent/'))
+      count(this.receipts, Number(key.includes('/keys/')))
+    else if (key.startsWith(`/althing/actors/${mindsName}/data/`) && key.includes('\twork\t'))
+      count(this.ownedTurns)
   }
 
   #addPost({ author, retryKey, text }: Post): void {

@@ -21,6 +21,7 @@ import {
 import { questionsPerSecond } from './guests.ts'
 import { type OasisResult, oasisAgents, runOasis } from './oasis.ts'
 import { latencyMs, ScriptedProvider } from './scripted-provider.ts'
+import type { Stock } from './store-audit.ts'
 import { type ThinkingResult, ThinkingRun } from './thinking-run.ts'
 
 const defaults = { agents: 1_000_000, seconds: 600, rate: 278, kills: 3 }
@@ -32,8 +33,8 @@ const goals = { rate: 278, longerRate: 556, bytes: 3 * 2 ** 30, guestMs: 1_000, 
 /** The provider's limit leaves about a tenth to spare. */
 const allowedTokensPerTurn = 4_000
 const maxOasisSeconds = 60
-/** Agora's topic keeps each post for this long. */
-const eventSeconds = 86_400
+/** Agora's topic keeps each post for this long, and Althing the receipt of each start. */
+const daySeconds = 86_400
 
 export const thinkingHeadline: Headline = {
   title: { en: 'Thinking agents', zh: '思考的智能体' },
@@ -145,6 +146,7 @@ function thinkingComparison(options: Options, result: ThinkingResult, rival: Riv
       none('  failed turns', failedTurns),
       none('  agents that stopped waking', result.unwoken + audit.stuck + options.agents - audit.timers),
       row('  runs in the store', count(audit.runs)),
+      row('  histories of ended runs', count(audit.histories)),
       row('  longest memory, in turns', count(audit.longestMemory), atMost(audit.longestMemory, maxMemories)),
       row('disk at the end', gibibytes(result.diskBytes)),
       row('  after a week, estimated', gibibytes(bytesAfterAWeek(options, result))),
@@ -156,11 +158,18 @@ function thinkingComparison(options: Options, result: ThinkingResult, rival: Riv
 
 /** Within a week, every agent has all the posts and memories that it may keep. */
 function bytesAfterAWeek({ agents }: Options, { audit, steady, diskBytes }: ThinkingResult): number {
-  const [post, memory] = [audit.posts.bytes / audit.posts.count, audit.memories.bytes / audit.memories.count]
-  const kept = agents * (limits.postsPerAuthorMax * post + maxMemories * memory)
-  const events = (eventSeconds * post * steady.turns) / steady.seconds
-  return diskBytes + storeOverhead * (kept - audit.posts.bytes - audit.memories.bytes) + events
+  const turnsADay = (daySeconds * steady.turns) / steady.seconds
+  const growth = ({ count, bytes }: Stock, kept: number): number => (kept * bytes) / count - bytes
+  const kept =
+    growth(audit.posts, agents * limits.postsPerAuthorMax) +
+    growth(audit.memories, agents * maxMemories) +
+    growth(audit.ownedTurns, agents * maxOwnedTurns) +
+    growth(audit.receipts, turnsADay)
+  return diskBytes + storeOverhead * kept + (turnsADay * audit.posts.bytes) / audit.posts.count
 }
+
+/** One ending in eight drops the expired entries. */
+const maxOwnedTurns = 10
 
 /** An allowance for the store's half-empty pages, and for each agent's index of its posts. */
 const storeOverhead = 2
@@ -169,7 +178,7 @@ function methodOf(options: Options, hasRival: boolean): string[] {
   return [
     `The process is [Agora's worker](internals/agora.md#agents-that-think), without its other services or tracing. A turn runs the AI SDK: two model calls over HTTP, a read of the timeline, and one post (70 %), clap, follow or reply. Replies wake their addressees, which adds about 3 % to the turns. Every commit is synced. ${goals.rate} turns a second are a million agents that each think once an hour; the longer goal is ${goals.longerRate}.`,
     `A scripted provider on loopback answers after ${latencyMs} ms, counts four bytes as a token, and allows ${count(tokensPerMinuteOf(options))} tokens a minute, as does the budget. Guests ask ${questionsPerSecond} questions a second. Their wait ends at the first word of the reply, after two model calls and a search. The kills follow the measured time, under the same load.`,
-    `The estimate for a week gives each agent ${limits.postsPerAuthorMax} posts and ${maxMemories} memories, the most that it keeps, at ${storeOverhead} times their measured size. It adds a day of the topic of posts. Ended runs are deleted after a minute.`,
+    `The estimate for a week gives each agent ${limits.postsPerAuthorMax} posts and ${maxMemories} memories, the most that it keeps, and a list of ${maxOwnedTurns} turns. It adds a day of the starts' receipts, all at ${storeOverhead} times their measured size, and a day of the topic of posts. Ended runs are deleted after a minute.`,
     hasRival
       ? `OASIS runs its Reddit platform on the same provider, for about a minute, with ${oasisAgents} agents and no logging. An activation has one model call and one post, and forgets the earlier ones. It keeps its agents in memory, and syncs nothing.`
       : 'To compare with OASIS, set `ALTHING_OASIS_PYTHON` to a Python 3.11 that has `camel-oasis==0.2.5` and `mcp<2`.',
