@@ -264,3 +264,7 @@ test('the manual lists every difference', () => {
   const rows = Object.values(differences).map(({ before, after }) => `| ${before} | ${after} |`)
   expect(rows.filter((row) => !page.includes(row))).toEqual([])
 })
+
+test("'0.7' has at most twelve rows", () => {
+  expect(Object.values(differences).filter(({ since }) => since === '0.7').length).toBeLessThanOrEqual(12)
+})

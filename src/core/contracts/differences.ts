@@ -832,19 +832,13 @@ export const differences = {
     after:
       'A step that sets no limit is retried until it succeeds, while its run shows as parked. A bug before the first step parks the run too. After `pointOfNoReturn`, you can catch a refused step.',
   },
-  'kept-failures': {
+  'kept-runs': {
     since: '0.7',
     blocks: ['workflows'],
     before:
-      'A failed run is kept for 7 days by default. A failed step is logged as an error, even if it is caught.',
+      'A run keeps the `keepFor` that its definition had when it began, 7 days by default. A failed step is logged as an error, even if it is caught.',
     after:
-      'A failed or unresolved run is kept for 90 days by default. A failed step is logged as an error only if it ends the run.',
-  },
-  'current-definition': {
-    since: '0.7',
-    blocks: ['workflows'],
-    before: 'A run keeps the `keepFor` that its definition had when it began.',
-    after: "A run follows its definition's current `keepFor`, unless its start gave one.",
+      "A run follows its definition's current `keepFor`, unless its start gave one. The default for a failed or unresolved run is 90 days. A failed step is logged as an error only if it ends the run.",
   },
   'run-periods': {
     since: '0.7',

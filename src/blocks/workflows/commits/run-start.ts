@@ -67,7 +67,7 @@ export function newRecord(
     deadlineMs: timeout === undefined ? undefined : atMs + durationArgument('timeout', timeout, 1),
     keepMs: durationArgument('keepFor', keepFor === undefined ? (parent?.keepMs ?? usual) : keepFor, 1_000),
     isKeepUnset: keepFor === undefined || undefined,
-    ...(!keeps(world, 'current-definition') && openRetention(form, options, parent)),
+    ...(!keeps(world, 'kept-runs') && openRetention(form, options, parent)),
     state: 'running',
     steps: [],
     ...newTurn(world, key),

@@ -34,8 +34,8 @@ function resolve(setting: { readonly compatibility: Compatibility }) {
     followsDeploys: !keeps(setting, 'workflow-deploys'),
     usualKeepMs: (keeps(setting, 'workflow-retention') ? 1 : 7) * 86_400_000,
     outlastsTrouble: !keeps(setting, 'workflow-trouble'),
-    keepsFailures: !keeps(setting, 'kept-failures'),
-    followsDefinition: !keeps(setting, 'current-definition'),
+    keepsFailures: !keeps(setting, 'kept-runs'),
+    followsDefinition: !keeps(setting, 'kept-runs'),
     dropsFailedUpdates: !keeps(setting, 'failed-updates'),
     keepsPeriods: !keeps(setting, 'run-periods'),
   }
