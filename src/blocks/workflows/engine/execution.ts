@@ -67,7 +67,10 @@ export class Execution {
     this.abortsOnCancel = definition.abortOnCancel ?? this.rules.abortsOnCancel
     this.turns = this.rules.hasOwnTurns ? new FunctionTurns(this.world, journal.path) : undefined
     this.pass = new FunctionPass(this)
-    this.replay = new Replay(journal, definition.isChecked)
+    this.replay = new Replay(journal, definition.isChecked, () => {
+      // A late call may be the function's last sign. An older run may still be on its way to an unmarked step.
+      if (this.rules.followsDeploys || this.pass.watchers.size > 0) this.scheduler.notify()
+    })
     this.calls = new Calls(this)
     this.signals = new SignalWaits(this)
   }

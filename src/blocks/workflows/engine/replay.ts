@@ -30,6 +30,7 @@ export class Replay {
   /** Why the function does not fit, if a single call has shown it. */
   #misfit: string | undefined
   readonly #journal: Journal
+  readonly #onHold: () => void
   readonly #reached = new Set<string>()
   readonly #uses = new Map<string, number>()
   readonly #missing: Set<StepRecord>
@@ -45,9 +46,10 @@ export class Replay {
   readonly #held: { readonly name: string; begin(): void }[] = []
 
   /** `isChecked` is false where one function has only a part of the steps. */
-  constructor(journal: Journal, isChecked: boolean) {
+  constructor(journal: Journal, isChecked: boolean, onHold: () => void) {
     const { steps, checkedFrom = 0 } = journal.record
     this.#journal = journal
+    this.#onHold = onHold
     this.#missing = new Set(isChecked ? steps.slice(checkedFrom) : [])
     this.#expected = new Set(steps.slice(...(expectedRange(journal.record) ?? [0, 0])))
     this.#newest = steps.at(-1)
@@ -60,6 +62,13 @@ export class Replay {
   /** The function may be on its way to a recorded step, through a timer or I/O of its own. */
   get expectsLateCall(): boolean {
     return this.#misfit === undefined && [...this.#missing].some(({ isLate }) => isLate)
+  }
+
+  /** The function asks for a step that is new, or later than one that it has not reached. */
+  get hasPassedOver(): boolean {
+    const [missing] = this.#missing
+    const indexOf = (name: string): number => this.#journal.history.get(name)?.index ?? Infinity
+    return this.#held.some(({ name }) => indexOf(name) > (missing?.index ?? Infinity))
   }
 
   /** There were no steps before. */
@@ -192,6 +201,7 @@ export class Replay {
     // A call of another branch releases it.
     const inContext = captureContext()
     this.#held.push({ name, begin: () => inContext(begin) })
+    this.#onHold()
   }
 
   /** Call it when the function gets a new failure. */

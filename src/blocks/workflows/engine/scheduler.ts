@@ -131,7 +131,9 @@ export class Scheduler {
 
   get #lingerMs(): number {
     const { replay, pass, lifecycle } = this.#execution
-    if (replay.expectsLateCall) return lingerMs.lateCall
+    // A page is waiting, and must soon hear that the run is parked.
+    const isMisfit = pass.watchers.size > 0 && replay.hasPassedOver
+    if (replay.expectsLateCall && !isMisfit) return lingerMs.lateCall
     if (pass.watchers.size === 0 || lifecycle.phase !== 'running') return 0
     return replay.isOver ? lingerMs.stream : lingerMs.streamedReplay
   }
