@@ -49,7 +49,10 @@ export function alarmingOf(record: RunRecord, state: RunRecord['state']): Unreso
 /** Of a run that was not waiting. Even if this step has succeeded, nothing has used its result, for example to book it. */
 function lastStepIfBusy({ steps }: RunRecord): StepRecord | undefined {
   if (steps.some(({ kind, state }) => kind !== 'step' && state === 'open')) return undefined
-  return steps.findLast(({ kind, attempts }) => kind !== 'step' || attempts > 0)
+  const last = steps.findLast(({ kind, attempts }) => kind !== 'step' || attempts > 0)
+  // It was waiting for a model, beside which the application's own step has finished.
+  const awaitsModel = steps.some(({ effect, state }) => effect === 'none' && state === 'open')
+  return awaitsModel && last?.effect === undefined ? undefined : last
 }
 
 export function warnOfUnresolved(world: World, path: string, effects: readonly UnresolvedEffect[]): void {
