@@ -168,7 +168,11 @@ async function serverOnAlthing({ onEnd, ...app }: App): Promise<Server> {
     const chat = openChat(althing, 'chat', {
       answer: ({ messages, durable }) =>
         answer(
-          { ...app, durable: (settings) => durable(settings, { modelStep: { backoff: { first: 1 } } }) },
+          {
+            ...app,
+            durable: (settings) =>
+              durable<typeof settings>(settings, { modelStep: { backoff: { first: 1 } } }),
+          },
           messages,
         ),
       onEnd,

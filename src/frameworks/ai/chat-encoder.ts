@@ -2,24 +2,35 @@ import type { UIMessage, UIMessageChunk } from 'ai'
 import type { LiveEncoder } from '../../blocks/bus/live/live-extensions.ts'
 import type { LiveEvent } from '../../blocks/bus/live/live-types.ts'
 import { lineOf, UiMessageEncoder } from '../../blocks/bus/live/ui-message-encoder.ts'
-import { chunksOf } from './ui-message.ts'
+import { messageIdOf } from './durable-stream.ts'
+import { chunksOf, continuedBy, OpenApprovals } from './ui-message.ts'
 
 export const isTransient = (chunk: UIMessageChunk): boolean =>
   'transient' in chunk && chunk.transient === true
 
-/** One response of a chat. It sends each transient part at most once, and ends a stopped turn as the SDK does. */
+const stopReasons: unknown[] = ['terminated', 'cancelled', 'erased']
+
+/** One response of a chat. It sends each transient part at most once. */
 export class ChatEncoder implements LiveEncoder {
   readonly #encoder: UiMessageEncoder
+  readonly #messageId: string
+  readonly #messages: readonly UIMessage[]
+  #approvals: OpenApprovals
+  #hasStarted = false
   #first: string
   /** How many transient parts the stream has had since its last reset, and how many need no sending. */
   #transients = 0
   #skipped: number
 
-  /** A page that resumes gets the `continued` message first, and no transient part from before. */
-  constructor(messageId: string, continued?: UIMessage, skipped = 0) {
-    this.#encoder = new UiMessageEncoder(messageId)
+  /** A page that has `resumed` gets the continued message first, and no transient part from before. */
+  constructor(turnId: string, messages: readonly UIMessage[], resumed?: { readonly skipped: number }) {
+    const continued = resumed && continuedBy(messages)
+    this.#messageId = messageIdOf(turnId, messages)
+    this.#encoder = new UiMessageEncoder(this.#messageId)
+    this.#messages = messages.slice(-1)
+    this.#approvals = new OpenApprovals(messages)
     this.#first = continued === undefined ? '' : chunksOf(continued).map(lineOf).join('')
-    this.#skipped = skipped
+    this.#skipped = resumed?.skipped ?? 0
   }
 
   get isOver(): boolean {
@@ -37,21 +48,29 @@ export class ChatEncoder implements LiveEncoder {
   }
 
   #encode(event: LiveEvent<UIMessageChunk>): string {
-    if (event.type === 'reset') this.#transients = 0
-    if (event.type === 'end' && (event.error === 'terminated' || event.error === 'cancelled'))
-      return this.#end({ type: 'abort' })
+    if (event.type === 'reset') [this.#transients, this.#approvals] = [0, new OpenApprovals(this.#messages)]
+    if (event.type === 'end' && stopReasons.includes(event.error)) return this.#stop()
     if (event.type !== 'chunk') return this.#encoder.encode(event)
     if (event.data.type === 'error') return this.#end(event.data)
+    this.#approvals.see(event.data)
+    this.#hasStarted ||= !isTransient(event.data)
     if (!isTransient(event.data)) return this.#encoder.encode(event)
     if (++this.#transients <= this.#skipped) return ''
     this.#skipped = this.#transients
     return lineOf(event.data)
   }
 
-  #end(chunk: UIMessageChunk): string {
+  /** The client ignores `abort`. After `interrupted`, it sends nothing by itself, as after its own `stop()`. */
+  #stop(): string {
+    const start = this.#hasStarted ? [] : [{ type: 'start', messageId: this.#messageId } as const]
+    const finish = { type: 'finish', finishReason: 'interrupted' } as const
+    return this.#end(...start, ...this.#approvals.closing(), { type: 'abort' }, finish)
+  }
+
+  #end(...chunks: UIMessageChunk[]): string {
     const rewound = this.#encoder.rewind()
     if (this.isOver) return rewound
     this.#encoder.isOver = true
-    return `${rewound}${lineOf(chunk)}data: [DONE]\n\n`
+    return `${rewound}${chunks.map(lineOf).join('')}data: [DONE]\n\n`
   }
 }

@@ -10,7 +10,7 @@ export interface ChatRequest<Message extends UIMessage = UIMessage, Context = un
   readonly user: string
   /** The chat's id, which the page has chosen. Two users may choose the same one. */
   readonly chatId: string
-  /** The messages that the page has sent: its `messages`, or else its one `message`. */
+  /** The result of `handle`'s `messages`. Without that, the page's `messages`, or else its one `message`. */
   readonly messages: Message[]
   /** The other fields of the request's body, such as `trigger` and your own. They come from the page. */
   readonly body: Readonly<Record<string, unknown>>
@@ -57,11 +57,18 @@ export interface ChatOptions<Message extends UIMessage = UIMessage, Context = un
 }
 
 /** Options for {@link Chat.handle}. */
-export interface ChatRequestOptions<Context = undefined> {
+export interface ChatRequestOptions<Context = undefined, Message extends UIMessage = UIMessage> {
   /** The signed-in user. A request reaches only the turns of this user. */
   readonly user: string
   /** JSON that your server vouches for, such as the user's plan. Default: none. */
   readonly context?: Context
   /** The parsed body of a POST, if you have read it already. Default: the request's own. */
   readonly body?: unknown
+  /**
+   * Saves the page's message, and returns the conversation that ends with it. It runs before each new turn, once the
+   * previous answer is saved. Default: the messages that the page has sent.
+   */
+  readonly messages?: (
+    sent: Pick<ChatRequest<Message>, 'chatId' | 'messages' | 'body'>,
+  ) => Message[] | PromiseLike<Message[]>
 }

@@ -5,7 +5,10 @@ import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { ChatRequest } from './chat-options.ts'
 import { continuedBy } from './ui-message.ts'
 
-export type Sent = Pick<ChatRequest, 'chatId' | 'messages' | 'body'>
+export type Sent<Message extends UIMessage = UIMessage> = Pick<
+  ChatRequest<Message>,
+  'chatId' | 'messages' | 'body'
+>
 
 /** The input of a turn's run. The messages are JSON text, unless they are in so many streams of their own. */
 export interface TurnInput extends Omit<ChatRequest<UIMessage, unknown>, 'messages'> {
@@ -15,7 +18,7 @@ export interface TurnInput extends Omit<ChatRequest<UIMessage, unknown>, 'messag
 }
 
 const maxRequestBytes = 64 * 1024 * 1024
-const maxIdChars = 200
+export const maxIdChars = 200
 /** At three bytes for a character, a slice fits in a chunk, and these slices fit in a stream or an input. */
 const sliceChars = 512 * 1024
 const slicesPerStream = 8
@@ -50,6 +53,18 @@ export function sentIn(given: unknown): Sent {
     messages = [message],
     ...body
   } = isObject(given) ? given : ({} as Record<string, unknown>)
+  assertMessages(messages)
+  return { chatId: checkedChatId(id), messages, body }
+}
+
+/** Throws if the application's `messages` has returned something else. Returns why they are too large, if they are. */
+export function problemOfLoaded(messages: unknown): string | undefined {
+  assertMessages(messages)
+  if (Buffer.byteLength(JSON.stringify(messages)) <= maxRequestBytes) return undefined
+  return `the conversation may have at most ${maxRequestBytes} bytes; leave out old attachments, or link to them`
+}
+
+function assertMessages(messages: unknown): asserts messages is UIMessage[] {
   const isPart = (part: unknown): boolean => isObject(part) && typeof part['type'] === 'string'
   const isMessage = (each: unknown): boolean =>
     isObject(each) &&
@@ -63,7 +78,6 @@ export function sentIn(given: unknown): Sent {
       typeof messages,
       'a list of messages, each with an id, a role and parts',
     )
-  return { chatId: checkedChatId(id), messages: messages as UIMessage[], body }
 }
 
 /** The approvals that this request answers. */

@@ -12,7 +12,7 @@ import { settledWithin } from '../../core/contracts/waiting.ts'
 import type { ChatEnding, ChatOptions, ChatRequest } from './chat-options.ts'
 import { requestOf, storeMessages, type TurnInput } from './chat-request.ts'
 import { messageIdOf, streamToPage } from './durable-stream.ts'
-import { continuedBy, messageOf } from './ui-message.ts'
+import { continuedBy, messageOf, OpenApprovals } from './ui-message.ts'
 
 type Request = ChatRequest<UIMessage, unknown>
 
@@ -50,6 +50,8 @@ export class ChatTurns {
           )
         : undefined
     this.#parts = [this.runs, hook, this.#ends]
+    const erase = this.runs.erase.bind(this.runs)
+    this.runs.erase = async (id, call) => (await this.#eraseBelongings(id), await erase(id, call))
   }
 
   output(id: string): LiveStream<UIMessageChunk> {
@@ -59,10 +61,16 @@ export class ChatTurns {
   async start(
     id: string,
     request: Request,
-    more: { readonly trace: string | undefined; readonly tags: string[] },
+    more: { readonly trace: string | undefined; readonly tags: string[]; readonly delay: '1m' | undefined },
   ): Promise<boolean> {
     const messages = await storeMessages(request.messages, this.#messageStreams(id))
-    const options = { id, key: request.user, tags: more.tags, onEnd: this.#ends && endStep }
+    const options = {
+      id,
+      key: request.user,
+      tags: more.tags,
+      delay: more.delay,
+      onEnd: this.#ends && endStep,
+    }
     return (await this.runs.start({ ...request, messages, trace: more.trace }, options)).isNew
   }
 
@@ -76,17 +84,55 @@ export class ChatTurns {
     if (status === undefined || status.state === 'completed') return
     // A failed turn is kept for longer than the run that has handed it over.
     if (this.#althing.world.clock.wallMs() - (status.endMs ?? Infinity) > this.keepMs / 2) return
-    const isSaving = status.state === 'running' && status.steps.some(({ name }) => name === endStep)
-    if (!isSaving && status.endMs === undefined) await this.runs.terminate(id, { reason })
-    const waiting = new AbortController()
-    const { signal } = waiting
-    const saved = isSaving ? this.runs.result(id, { signal }) : this.#ends?.run(undefined, { id, signal })
-    if (saved !== undefined) await settledWithin(this.#althing.world, saved, handoverMs)
-    waiting.abort()
+    if (status.endMs === undefined) {
+      // A save that fails or hangs must not hold the page.
+      const isSaving = status.steps.some(({ name, error }) => name === endStep && error === undefined)
+      if (isSaving) await this.#awaitSave((signal) => this.runs.result(id, { signal }))
+      const hasStopped = await this.runs.terminate(id, { reason }).catch(ifError('not-found'))
+      if (isSaving && hasStopped !== true) return
+    }
+    await this.#awaitSave(async (signal) => await this.#ends?.run(undefined, { id, signal }))
+  }
+
+  async eraseAll(key: string, chatId: string | undefined): Promise<void> {
+    const ids: string[] = []
+    let cursor: string | undefined
+    do {
+      const page = await this.#althing.workflows.search({ name: this.#name, key, cursor, limit: 1_000 })
+      ids.push(...page.runs.map(({ id }) => id))
+      cursor = page.cursor
+    } while (cursor !== undefined)
+    for (const id of ids) {
+      if (chatId !== undefined && (await this.#inputOf(id))?.chatId !== chatId) continue
+      await this.stop(id, 'it was erased')
+      await this.runs.erase(id)
+    }
   }
 
   async close(): Promise<void> {
     for (const part of this.#parts) await part?.close()
+  }
+
+  async #awaitSave(save: (signal: AbortSignal) => Promise<unknown>): Promise<void> {
+    const waiting = new AbortController()
+    await settledWithin(this.#althing.world, save(waiting.signal), handoverMs)
+    waiting.abort()
+  }
+
+  async #inputOf(id: string): Promise<TurnInput | undefined> {
+    return (await this.runs.history(id).catch(ifError('not-found')))?.input as TurnInput | undefined
+  }
+
+  /** An `onEnd` that ran after the erasure would write the conversation back. */
+  async #eraseBelongings(id: string): Promise<void> {
+    const history = await this.runs.history(id).catch(ifError('not-found'))
+    if (history?.endMs === undefined) return
+    await this.stop(id, 'it was erased')
+    // The ended run stays, and holds no message. So a late hook cannot start it again.
+    await this.#ends?.terminate(id, { reason: 'its turn was erased' }).catch(ifError('not-found'))
+    const { messages } = history.input as TurnInput
+    for (let at = 0; typeof messages === 'number' && at < messages; at++)
+      await this.#messageStreams(id)(at).erase()
   }
 
   /** They are written before their turn starts, and must outlast it. */
@@ -122,7 +168,11 @@ export class ChatTurns {
       const request = await requestOf(history.input as TurnInput, this.#messageStreams(id))
       const { chunks = [], error } = (await this.output(id).read()) ?? {}
       const isStopped = history.state === 'terminated' || error === 'cancelled'
-      await this.#handOver(id, request, chunks, { state: isStopped ? 'stopped' : 'failed', key })
+      const closing = isStopped ? new OpenApprovals(request.messages, chunks).closing() : []
+      await this.#handOver(id, request, [...chunks, ...closing], {
+        state: isStopped ? 'stopped' : 'failed',
+        key,
+      })
     })
   }
 

@@ -14,7 +14,7 @@ import {
   type ToolSet,
   type UIMessage,
 } from 'ai'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
 import { open } from '../../blocks/althing.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import type { ChatEnding, ChatOptions, ChatTurn } from './chat-options.ts'
@@ -52,7 +52,9 @@ function answerWith(model: Model, settings: { tools?: ToolSet; [other: string]: 
 }
 
 async function chatOf(options: ChatOptions) {
-  const althing = await open('memory:', { compatibility: '0.7', logger: { log() {} } })
+  const warnings: string[] = []
+  const log = (level: string, message: string) => void (/warn|error/.test(level) && warnings.push(message))
+  const althing = await open('memory:', { compatibility: '0.7', logger: { log } })
   onTestFinished(() => althing.close())
   const endings: ChatEnding[] = []
   const chat = openChat(althing, 'chat', { onEnd: (ending) => void endings.push(ending), ...options })
@@ -68,7 +70,16 @@ async function chatOf(options: ChatOptions) {
       }),
     )
   const turns = async () => (await althing.workflows.search({ name: 'chat' })).transactions
-  return { althing, chat, endings, send, turns, route: routeOf('ada'), page: new ChatPage(routeOf('ada')) }
+  return {
+    althing,
+    chat,
+    endings,
+    warnings,
+    send,
+    turns,
+    route: routeOf('ada'),
+    page: new ChatPage(routeOf('ada')),
+  }
 }
 
 /** Says its first word, and the rest once the gate opens. */
@@ -87,16 +98,21 @@ const question = (text: string) => ({
   messages: [{ id: 'm1', role: 'user', parts: [{ type: 'text', text }] }],
 })
 
-test('a repeated POST joins its turn, and a changed one or a second regenerate never does', async () => {
+test('a repeated POST joins a running turn, and a completed one only with its key', async () => {
   let calls = 0
-  const { send, page, endings } = await chatOf({
+  const { send, route, page, endings } = await chatOf({
     answer: answerWith(modelOf(() => [...text(`answer ${++calls}`), finish()])),
   })
   const ask = async (text: string) => /answer \d/.exec(await (await send('POST', question(text))).text())?.[0]
-  expect([...(await Promise.all([ask('Paris'), ask('Paris')])), await ask('Paris')]).toEqual(
-    Array(3).fill('answer 1'),
-  )
-  expect([await ask('Rome'), await ask('Paris')]).toEqual(['answer 2', 'answer 3'])
+  expect(await Promise.all([ask('Paris'), ask('Paris')])).toEqual(['answer 1', 'answer 1'])
+  expect(await ask('Paris')).toBe('answer 2')
+  const keyed = {
+    method: 'POST',
+    body: JSON.stringify(question('Paris')),
+    headers: { 'idempotency-key': '1' },
+  }
+  for (const _ of [1, 2])
+    expect(await (await route(new Request('http://127.0.0.1/api/chat', keyed))).text()).toContain('answer 3')
   await page.sendMessage({ text: 'Oslo' })
   await page.regenerate()
   await page.regenerate()
@@ -217,6 +233,160 @@ test('the page hears of a retry and of a parked turn through onError, and gets t
   await chat.turns.result(id)
   await page.resumeStream()
   expect([page.messages.length, lastOf(page), endings.length]).toEqual([2, ['Hello'], 1])
+})
+
+test('the page hears of a refused key at once, and Retry starts a new turn', async () => {
+  let isFixed = false
+  const model = modelOf(() => {
+    if (!isFixed) throw refusal(401)
+    return [...text('Hello'), finish()]
+  })
+  const modelStep = { backoff: { first: '1h' } } as const
+  const { send } = await chatOf({
+    answer: ({ durable }) => streamText(durable({ model, prompt: 'Hi' }, { modelStep })).toUIMessageStream(),
+  })
+  expect(await (await send('POST', question('Hi'))).text()).toContain('"type":"error"')
+  isFixed = true
+  expect(await (await send('POST', question('Hi'))).text()).toContain('Hello')
+})
+
+test('messages runs after the previous answer is saved, and may return more than a step holds', async () => {
+  const [{ model }, saved] = [slowModel(), [] as UIMessage[]]
+  const url = `data:image/png;base64,${'A'.repeat(4e6)}`
+  const photos = (count: number) =>
+    Array.from(
+      { length: count },
+      (_, at): UIMessage => ({
+        id: `p${at}`,
+        role: 'user',
+        parts: [{ type: 'file', mediaType: 'image/png', url }],
+      }),
+    )
+  let count = 0
+  const { chat } = await chatOf({
+    answer: answerWith(model),
+    onEnd: ({ message }) => void saved.push(message),
+  })
+  const send = (words: string) =>
+    chat.handle(new Request('http://127.0.0.1/', { method: 'POST' }), {
+      user: 'ada',
+      body: question(words),
+      messages: (sent) => [...photos(count), ...saved, ...sent.messages],
+    })
+  await send('One')
+  await expect.poll(() => model.doStreamCalls.length).toBe(1)
+  count = 5
+  await send('Two')
+  await expect.poll(() => model.doStreamCalls[1]?.prompt.length, { timeout: 20_000 }).toBeGreaterThan(5)
+  count = 17
+  const refused = await send('Three')
+  expect([refused.status, await refused.text(), saved.length]).toEqual([
+    413,
+    expect.stringContaining('old attachments'),
+    2,
+  ])
+})
+
+test.each(['chat.erase', 'turns.erase'])('after %s, no onEnd writes the conversation back', async (way) => {
+  const rows: string[] = []
+  const { model } = slowModel()
+  const { chat, send, turns } = await chatOf({
+    answer: answerWith(model),
+    onEnd: async ({ user }) => void (await sleep(100), rows.push(user)),
+  })
+  await send('POST', question('Hi'))
+  const id = (await turns())[0]?.id ?? ''
+  await send('POST', question('Hi'), 'eve')
+  await expect.poll(() => model.doStreamCalls.length).toBe(2)
+  await chat.erase('eve', 'another chat')
+  if (way === 'chat.erase') await chat.erase('ada')
+  else
+    await chat.turns
+      .terminate(id)
+      .then(() => sleep(50))
+      .then(() => chat.turns.erase(id))
+  rows.length = 0
+  await sleep(300)
+  expect([rows, (await turns()).map(({ key, state }) => `${key} ${state}`)]).toEqual([[], ['eve running']])
+})
+
+test('Stop ends a turn whose onEnd fails', async () => {
+  let fails = 0
+  const { page, send, turns } = await chatOf({
+    answer: answerWith(modelOf(() => [...text('Hello'), finish()])),
+    onEnd: ({ state }) => state === 'completed' && Promise.reject(new Error(`no table ${++fails}`)),
+  })
+  const sent = page.sendMessage({ text: 'Hi' })
+  await expect.poll(async () => (await turns())[0]?.steps.at(-1)?.error).toContain('no table')
+  await Promise.all([send('DELETE'), sent])
+  expect([page.status, (await turns())[0]?.state]).toEqual(['ready', 'terminated'])
+})
+
+test('Stop during the words warns of no step that has finished', async () => {
+  const { model } = slowModel()
+  const { page, send, warnings } = await chatOf({
+    answer: (turn) =>
+      createUIMessageStream({
+        async execute({ writer }) {
+          writer.merge(await answerWith(model)(turn))
+          await expect.poll(() => model.doStreamCalls.length).toBe(1)
+          await turn.workflow.step('save title', () => {})
+          writer.write({ type: 'data-title', data: 'T' })
+        },
+      }),
+  })
+  const sent = page.sendMessage({ text: 'Hi' })
+  await expect.poll(() => page.lastMessage?.parts.at(-1)?.type).toBe('data-title')
+  await Promise.all([send('DELETE'), sent])
+  expect(warnings).toEqual([])
+})
+
+test('a replay that lacks a tool parks its turn, and tells the page', async () => {
+  let name = 'look'
+  const model = modelOf((request) => {
+    if (roundOf(request) === 0) return [...text('a b '), call('1', 'look'), finish('tool-calls')]
+    name = 'find'
+    throw refusal(503)
+  })
+  const { page, warnings } = await chatOf({
+    // The timer makes every call a late one, also in the replay.
+    answer: (turn) =>
+      answerWith(model, {
+        tools: { [name]: toolOf(() => 1) },
+        prepareStep: () => sleep(20, undefined),
+        toolApproval: () => sleep(20, undefined),
+      })(turn),
+    onError: (_, { state }) => state,
+  })
+  await page.sendMessage({ text: 'Hi' })
+  expect([page.error?.message, warnings.join()]).toEqual([
+    'parked',
+    expect.stringContaining('does not match'),
+  ])
+}, 30_000)
+
+test('durable keeps the types of the tools beside a transform', () => {
+  const tools = { look: tool({ inputSchema, execute: async () => ({ price: 1 }) }) }
+  const answer = ({ durable }: ChatTurn, model: Model) =>
+    streamText(
+      durable({
+        model,
+        tools,
+        prompt: '',
+        onEnd: ({ usage }) => void usage,
+        experimental_transform: smoothStream(),
+      }),
+    )
+  expectTypeOf<Awaited<ReturnType<typeof answer>['staticToolResults']>[0]['output']>().toEqualTypeOf<{
+    price: number
+  }>()
+})
+
+test("a tool's unit test gets a key of its own", () => {
+  const options = { toolCallId: '1', messages: [] }
+  expect(stepOf(options).key).toBe(stepOf(options).key)
+  expect(stepOf({ ...options }).key).not.toBe(stepOf(options).key)
+  expect(() => stepOf({ ...options, messages: [{}] } as typeof options)).toThrow('durable()')
 })
 
 test('a refused call fails the turn at once, and a resume repeats only that call', async () => {

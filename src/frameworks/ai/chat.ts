@@ -5,6 +5,7 @@ import { chatsPrefix } from '../../blocks/bus/bus-keys.ts'
 import { ownEncoder } from '../../blocks/bus/live/live-extensions.ts'
 import type { LiveResponseOptions } from '../../blocks/bus/live/live-types.ts'
 import type { Workflow } from '../../blocks/workflows/api/workflow.ts'
+import type { WorkflowStatus } from '../../blocks/workflows/model/workflow-status.ts'
 import { digestOf } from '../../core/block/digest.ts'
 import { putJson, readKeys, recordIn } from '../../core/block/key-operations.ts'
 import { checkedName, keySegment } from '../../core/block/names.ts'
@@ -13,10 +14,18 @@ import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { activeTrace } from '../agents/active-trace.ts'
 import { ChatEncoder, isTransient } from './chat-encoder.ts'
 import type { ChatOptions, ChatRequestOptions } from './chat-options.ts'
-import { answeredIn, bodyOf, checkedChatId, type Sent, sentIn } from './chat-request.ts'
+import {
+  answeredIn,
+  bodyOf,
+  checkedChatId,
+  maxIdChars,
+  problemOfLoaded,
+  type Sent,
+  sentIn,
+} from './chat-request.ts'
 import { ChatTurns } from './chat-turns.ts'
 import { checkBudget } from './durable-options.ts'
-import { messageIdOf } from './durable-stream.ts'
+import type { CallLimits } from './stream-options.ts'
 import { continuedBy } from './ui-message.ts'
 
 /** The latest turn of a chat, and the digest of its request. */
@@ -24,10 +33,22 @@ interface Latest {
   readonly id: string
   readonly request: string
   readonly continues: boolean
+  /** The id of the request's last message. */
+  readonly message: string | undefined
+}
+
+/** A Stop that may have overtaken its POST. It holds for the turn that follows `after`. */
+interface EarlyStop {
+  readonly after: string | undefined
+  readonly atMs: number
+  /** The page's last message, if it has named that. */
+  readonly message: string | undefined
 }
 
 /** A page that lost its connection gets the rest of an answer that ended this recently. */
 const resumeAfterEndMs = 60_000
+/** How long a Stop waits for the message that it names. An approval is small, and the user may give it after a Stop. */
+const overtakenMs = { question: 30_000, continuation: 2_000 }
 const optionNames = [
   'answer',
   'onEnd',
@@ -65,7 +86,7 @@ export function openChat<Message extends UIMessage = UIMessage, Context = undefi
   althing: Althing,
   name: string,
   options: ChatOptions<Message, Context>,
-): Chat<Context> {
+): Chat<Context, Message> {
   if (typeof althing?.workflows?.open !== 'function')
     throw invalidArgument('althing', typeof althing, 'the result of open()')
   assertKnownOptions(options, optionNames)
@@ -80,7 +101,7 @@ export function openChat<Message extends UIMessage = UIMessage, Context = undefi
 }
 
 /** The result of {@link openChat}. */
-export class Chat<Context = undefined> {
+export class Chat<Context = undefined, Message extends UIMessage = UIMessage> {
   /** The workflow whose runs are the turns. A run's `key` is its user. */
   readonly turns: Workflow<never, void>
   readonly #althing: Althing
@@ -94,15 +115,18 @@ export class Chat<Context = undefined> {
 
   /**
    * Answers any request of `useChat`, in any process. `POST` sends, edits, regenerates or continues a message.
-   * `GET …/CHAT_ID/stream` resumes the answer, and `DELETE …/CHAT_ID/stream` stops it.
+   * `GET …/CHAT_ID/stream` resumes the answer, and `DELETE …/CHAT_ID/stream?message=LAST_MESSAGE_ID` stops it.
    * A malformed request gets 400 or 413, and a second, different answer to an approval gets 409.
-   * @throws `invalid-argument` without a `user`.
+   * @throws `invalid-argument` without a `user`, and the error of your `messages` function.
    */
-  async handle(request: Request, options: ChatRequestOptions<Context>): Promise<Response> {
+  async handle(request: Request, options: ChatRequestOptions<Context, Message>): Promise<Response> {
+    const arrivedMs = this.#althing.world.clock.wallMs()
     if (typeof request?.headers?.get !== 'function')
       throw invalidArgument('request', typeof request, 'a Request of the Fetch API')
-    assertKnownOptions(options, ['user', 'context', 'body'])
+    assertKnownOptions(options, ['user', 'context', 'body', 'messages'])
     const user = checkedName('user', options?.user)
+    if (options.messages !== undefined && typeof options.messages !== 'function')
+      throw invalidArgument('messages', typeof options.messages, 'a function that returns the conversation')
     if (!['POST', 'GET', 'DELETE'].includes(request.method))
       return refused(405, 'Use POST, GET or DELETE', { allow: 'POST, GET, DELETE' })
     let asked: Sent | string
@@ -112,8 +136,9 @@ export class Chat<Context = undefined> {
       if (!isAlthingError(error)) throw error
       return refused(error.code === 'too-large' ? 413 : 400, error.message)
     }
-    if (typeof asked !== 'string') return await this.#send(request, user, asked, options.context)
+    if (typeof asked !== 'string') return await this.#send(request, asked, options, arrivedMs)
     if (request.method === 'GET') return await this.#resume(request, user, asked)
+    await this.#noteStop(this.#keyOf(user, asked), new URL(request.url).searchParams.get('message'))
     await this.stop(user, asked)
     return new Response(null, { status: 204 })
   }
@@ -124,14 +149,31 @@ export class Chat<Context = undefined> {
     if (latest !== undefined) await this.#turns.stop(latest.id, 'the user stopped it')
   }
 
+  /**
+   * Stops and erases the turns of a user, or those of one chat. No `onEnd` starts afterwards, and a running one gets
+   * 10 s to finish. So delete your own rows after this call.
+   */
+  async erase(user: string, chatId?: string): Promise<void> {
+    await this.#turns.eraseAll(
+      checkedName('user', user),
+      chatId === undefined ? chatId : checkedChatId(chatId),
+    )
+  }
+
   /** Lets this process's running calls finish. Other processes go on with their turns. */
   close(): Promise<void> {
     return this.#turns.close()
   }
 
-  async #send(request: Request, user: string, sent: Sent, context: unknown): Promise<Response> {
-    const [key, digest, answers] = [this.#keyOf(user, sent.chatId), shortDigest(sent), answeredIn(sent)]
-    const latest = await this.#latest(key)
+  async #send(
+    request: Request,
+    sent: Sent,
+    { user, context, messages: load }: ChatRequestOptions<Context, Message>,
+    arrivedMs: number,
+  ): Promise<Response> {
+    const retryKey = request.headers.get('idempotency-key')
+    const [key, answers] = [this.#keyOf(user, sent.chatId), answeredIn(sent)]
+    const [latest, digest] = [await this.#latest(key), shortDigest([sent, retryKey])]
     // An approval names its turn, so that two tabs cannot run its tool twice.
     const tags = answers.length === 0 ? [] : [`answers:${shortDigest(answers)}`]
     let id = shortDigest([
@@ -141,21 +183,58 @@ export class Chat<Context = undefined> {
     const earlierId = tags.length > 0 ? id : latest?.request === digest ? latest.id : undefined
     let earlier =
       earlierId === undefined ? undefined : await this.turns.status(earlierId).catch(ifError('not-found'))
-    // `regenerate` repeats its request to get another answer, and so does a retry after a failure.
-    const isAnswered = earlier?.state === 'completed' && sent.body['trigger'] !== 'regenerate-message'
-    if (earlier !== undefined && (tags.length > 0 || earlier.state === 'running' || isAnswered))
+    const isOvertaken = () => this.#isOvertaken(key, latest, sent, arrivedMs)
+    if (earlier !== undefined && (tags.length > 0 || (await this.#isJoined(earlier, retryKey !== null))))
       id = earlier.id
     else {
       if (latest !== undefined && latest.id !== id)
         await this.#turns.stop(latest.id, 'the user sent another message')
-      const isNew = await this.#turns.start(id, { ...sent, user, context }, { trace: activeTrace(), tags })
+      const messages = load ? await load(sent as Sent<Message>) : sent.messages
+      const problem = load && problemOfLoaded(messages)
+      if (problem !== undefined) return refused(413, problem)
+      // A turn that is stopped already still starts, so that `onEnd` gets its question.
+      const more = { trace: activeTrace(), tags, delay: (await isOvertaken()) ? '1m' : undefined } as const
+      const isNew = await this.#turns.start(id, { ...sent, messages, user, context }, more)
       earlier = isNew ? undefined : await this.turns.status(id)
     }
     if (earlier !== undefined && earlier.tags?.[0] !== tags[0])
       return refused(409, 'This approval already has another answer')
-    if (latest?.id !== id && (earlier?.state ?? 'running') === 'running')
-      await this.#setLatest(key, { id, request: digest, continues: continuedBy(sent.messages) !== undefined })
-    return this.#response(request, id, new ChatEncoder(messageIdOf(id, sent.messages)))
+    if (latest?.id !== id && (earlier?.state ?? 'running') === 'running') {
+      const [continues, message] = [continuedBy(sent.messages) !== undefined, sent.messages.at(-1)?.id]
+      await this.#put(key, { id, request: digest, continues, message })
+      // Stop writes its note before it reads the latest turn, so one of the two requests sees the other.
+      if (await isOvertaken()) await this.#turns.stop(id, 'the user stopped it')
+    }
+    return this.#response(request, id, new ChatEncoder(id, sent.messages))
+  }
+
+  /** Regenerate and Retry repeat their request to get another answer. Only its key proves that a request was resent. */
+  async #isJoined({ id, state }: WorkflowStatus, hasRetryKey: boolean): Promise<boolean> {
+    if (state !== 'running') return state === 'completed' && hasRetryKey
+    return (await this.#turns.output(id).read())?.chunks.at(-1)?.type !== 'error'
+  }
+
+  async #noteStop(key: string, named: string | null): Promise<void> {
+    const latest = await this.#latest(key)
+    const status = latest && (await this.turns.status(latest.id).catch(ifError('not-found')))
+    const message = named?.slice(0, maxIdChars) ?? undefined
+    // This Stop is for the running turn, and not for a message that the user sends right after it.
+    if (status?.state === 'running' && message === undefined) return
+    await this.#put(`${key}/stop`, { after: latest?.id, atMs: this.#althing.world.clock.wallMs(), message })
+  }
+
+  async #isOvertaken(
+    key: string,
+    latest: Latest | undefined,
+    sent: Sent,
+    arrivedMs: number,
+  ): Promise<boolean> {
+    const [stop, last] = [await this.#read<EarlyStop>(`${key}/stop`), sent.messages.at(-1) as UIMessage]
+    if (stop === undefined || stop.after !== latest?.id || (stop.message ?? last.id) !== last.id) return false
+    // The same message comes again if the user regenerates after a Stop.
+    const isAwaited = stop.message !== undefined && stop.message !== latest?.message
+    const earlyMs = isAwaited ? overtakenMs[last.role === 'assistant' ? 'continuation' : 'question'] : 0
+    return arrivedMs < stop.atMs + earlyMs
   }
 
   async #resume(request: Request, user: string, chatId: string): Promise<Response> {
@@ -167,11 +246,7 @@ export class Chat<Context = undefined> {
     const { chunks = [] } = (await this.#turns.output(latest.id).read()) ?? {}
     // A page that comes during the wait for a retry must hear of it.
     const skipped = chunks.filter(isTransient).length - Number(chunks.at(-1)?.type === 'data-retry')
-    return this.#response(
-      request,
-      latest.id,
-      new ChatEncoder(messageIdOf(latest.id, messages), continuedBy(messages), skipped),
-    )
+    return this.#response(request, latest.id, new ChatEncoder(latest.id, messages, { skipped }))
   }
 
   #response(request: Request, id: string, encoder: ChatEncoder): Response {
@@ -182,15 +257,19 @@ export class Chat<Context = undefined> {
     return `${chatsPrefix}${keySegment('name', this.turns.name)}/${shortDigest([user, chatId])}`
   }
 
-  async #latest(key: string): Promise<Latest | undefined> {
-    const [stored] = await readKeys(this.#althing.raw, [key])
-    return stored && recordIn<Latest>(stored)
+  #latest(key: string): Promise<Latest | undefined> {
+    return this.#read(key)
   }
 
-  async #setLatest(key: string, latest: Latest): Promise<void> {
+  async #read<Value>(key: string): Promise<Value | undefined> {
+    const [stored] = await readKeys(this.#althing.raw, [key])
+    return stored && recordIn<Value>(stored)
+  }
+
+  async #put(key: string, value: Latest | EarlyStop): Promise<void> {
     const { raw } = this.#althing
     const { lease } = await raw.grantLease({ ttlMs: Math.max(2 * this.#turns.keepMs, 86_400_000) })
-    await raw.txn({ then: [putJson(key, latest, lease)] })
+    await raw.txn({ then: [putJson(key, value, lease)] })
   }
 }
 
@@ -213,8 +292,8 @@ function withBudget(options: ChatOptions<UIMessage, unknown>): typeof options {
     answer: (turn) =>
       answer({
         ...turn,
-        durable: (settings, limits) =>
-          turn.durable(settings, { ...limits, budget: limits?.budget ?? budget }),
+        durable: (settings: object, limits?: CallLimits) =>
+          turn.durable(settings as never, { ...limits, budget: limits?.budget ?? budget }) as never,
       }),
   }
 }

@@ -10,7 +10,7 @@ import { checkBudget, checkOptions } from './durable-options.ts'
 import { type SdkSettings, telemetryOf } from './durable-settings.ts'
 import { PageStream } from './page-stream.ts'
 import { PipedSettings } from './piped-settings.ts'
-import type { AnswerStream, DurableStreamOptions, MakeDurable } from './stream-options.ts'
+import type { AnswerStream, CallLimits, DurableStreamOptions, MakeDurable } from './stream-options.ts'
 import type { Pipe } from './turn.ts'
 import { continuedBy, messageOf } from './ui-message.ts'
 
@@ -88,7 +88,7 @@ function durableIn(
   usualBudget: DurableStreamOptions['budget'],
 ): MakeDurable {
   const { pass } = pipe
-  return (given, limits = {}) => {
+  return (given: object, limits: CallLimits = {}) => {
     const settings = (given ?? {}) as unknown as SdkSettings & { readonly maxRetries?: number }
     assertKnownOptions(limits, ['budget', 'modelStep', 'toolSteps'])
     checkOptions(limits, settings.tools)

@@ -1,4 +1,4 @@
-import type { ToolExecutionOptions, ToolSet, UIMessageChunk } from 'ai'
+import { generateId, type ToolExecutionOptions, type ToolSet, type UIMessageChunk } from 'ai'
 import type { RunningStep } from '../../blocks/workflows/engine/workflow-context.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { nameOf, thrownBy, type ToolCall, toolStep } from '../agents/tool-step.ts'
@@ -16,6 +16,7 @@ const stepMark = Symbol.for('althing.ai.step')
 /** It survives a copy with `...`, as when an application wraps the tool. */
 export const durableMark = Symbol('althing.ai.durable')
 const durableExecutes = new WeakSet<object>()
+const standIns = new WeakMap<object, RunningStep>()
 
 /**
  * Marks a tool whose `execute` is workflow code, and not a step. It can then sleep, wait for a signal or start a
@@ -28,11 +29,25 @@ export function inWorkflow<Tool extends ToolSet[string]>(tool: Tool): Tool {
 
 /**
  * Returns the step in which a tool runs, with its idempotency `key`. Pass the second argument of `execute`.
- * @throws `invalid-argument` unless `durable` runs the tool as a step.
+ * A unit test that calls `execute` with `messages: []` gets a stand-in with a new key.
+ * @throws `invalid-argument` if the SDK runs the tool, and `durable` has not made it a step.
  */
 export function stepOf(options: Pick<Options, 'toolCallId'>): RunningStep {
-  const step = (options as { [stepMark]?: RunningStep } | undefined)?.[stepMark]
+  const step = (options as { [stepMark]?: RunningStep } | undefined)?.[stepMark] ?? standIns.get(options)
   if (step !== undefined) return step
+  const { messages, abortSignal: signal = new AbortController().signal } = (options ?? {}) as Partial<Options>
+  // The SDK never calls a tool without messages.
+  if (messages?.length === 0) {
+    standIns.set(options, {
+      key: generateId(),
+      attempt: 1,
+      token: 1,
+      signal,
+      progress: undefined,
+      heartbeat() {},
+    })
+    return stepOf(options)
+  }
   const allowed = 'the second argument of execute, in a tool that durable() runs as a step'
   throw invalidArgument('options', typeof options, allowed)
 }

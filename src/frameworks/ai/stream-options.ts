@@ -1,4 +1,4 @@
-import type { UIMessage, UIMessageChunk } from 'ai'
+import type { Output, streamText, ToolSet, UIMessage, UIMessageChunk } from 'ai'
 import type { LiveStream } from '../../blocks/bus/live/live-stream.ts'
 import type { Budget } from '../../blocks/resilience/budgets/budget.ts'
 import type { WorkflowStepOptions } from '../../blocks/workflows/engine/workflow-context.ts'
@@ -19,10 +19,27 @@ export interface CallLimits {
  * Returns the settings for `streamText`, `generateText` or `ToolLoopAgent`. Each model call and tool call becomes a
  * step, and each callback runs once.
  */
-export type MakeDurable = <Settings extends { readonly model: unknown }>(
-  settings: Settings,
-  limits?: CallLimits,
-) => Settings
+export interface MakeDurable {
+  /** With a transform, TypeScript infers the types of the tools only from this signature. */
+  <
+    Tools extends ToolSet,
+    Context extends Record<string, unknown> = Record<string, unknown>,
+    Result extends Output.Output = Output.Output<string, string, never>,
+  >(
+    settings: StreamSettings<Tools, Context, Result> & { readonly experimental_transform: object },
+    limits?: CallLimits,
+  ): StreamSettings<Tools, Context, Result>
+  <Settings extends { readonly model: unknown }>(
+    settings: { [Field in keyof Settings]: Settings[Field] },
+    limits?: CallLimits,
+  ): Settings
+}
+
+type StreamSettings<
+  Tools extends ToolSet,
+  Context extends Record<string, unknown>,
+  Result extends Output.Output,
+> = Parameters<typeof streamText<Tools, Context, Result>>[0]
 
 /** The stream for the page, as `toUIMessageStream` and `createUIMessageStream` return it. */
 export type AnswerStream = ReadableStream<UIMessageChunk> | AsyncIterable<UIMessageChunk>

@@ -40,6 +40,41 @@ export async function messageOf(
   return JSON.parse(JSON.stringify(message)) as UIMessage
 }
 
+/** The calls whose approval has an answer, but that have no result. The SDK refuses a conversation that has one. */
+export class OpenApprovals {
+  readonly #calls = new Map<string, { readonly toolCallId: string; approved?: boolean }>()
+
+  constructor(messages: readonly UIMessage[], chunks: readonly Chunk[] = []) {
+    for (const part of continuedBy(messages)?.parts.filter(isToolUIPart) ?? [])
+      if (part.state === 'approval-responded' && part.approval !== undefined)
+        this.#calls.set(part.approval.id, { toolCallId: part.toolCallId, approved: part.approval.approved })
+    for (const chunk of chunks) this.see(chunk)
+  }
+
+  see(chunk: Chunk): void {
+    if (chunk.type === 'tool-approval-request')
+      this.#calls.set(chunk.approvalId, { toolCallId: chunk.toolCallId })
+    if (chunk.type === 'tool-approval-response')
+      Object.assign(this.#calls.get(chunk.approvalId) ?? {}, { approved: chunk.approved })
+    if (chunk.type.startsWith('tool-output-') && 'toolCallId' in chunk)
+      for (const [id, { toolCallId }] of this.#calls)
+        if (toolCallId === chunk.toolCallId) this.#calls.delete(id)
+  }
+
+  /** Their results in a stopped turn. */
+  closing(): Chunk[] {
+    const errorText = 'The call was stopped. It may have taken effect.'
+    return [...this.#calls.values()].flatMap(({ toolCallId, approved }): Chunk[] => {
+      if (approved === undefined) return []
+      return [
+        approved
+          ? { type: 'tool-output-error', toolCallId, errorText }
+          : { type: 'tool-output-denied', toolCallId },
+      ]
+    })
+  }
+}
+
 /** A page that resumes starts with an empty message, so it needs the parts that the turn continues. */
 export function chunksOf({ id, metadata, parts }: UIMessage): Chunk[] {
   return [{ type: 'start', messageId: id, messageMetadata: metadata }, ...parts.flatMap(chunksOfPart)]

@@ -25,7 +25,7 @@ export class ChatClient {
     this.#signal = signal
   }
 
-  /** Approves every call. A repeated POST joins its turn, so a cut response is simply asked for again. */
+  /** Approves every call. With its key, a repeated POST joins its turn, so a cut response is simply asked for again. */
   async ask(turn: number): Promise<void> {
     let next: UIMessage | undefined = {
       id: `${turn}`,
@@ -53,11 +53,14 @@ export class ChatClient {
   }
 
   async #follow(turn: number, sent: UIMessage): Promise<UIMessage | undefined> {
-    const transport = new DefaultChatTransport({ fetch: (_, options) => this.#fetch('/chat', options) })
+    const transport = new DefaultChatTransport({
+      headers: { 'idempotency-key': sent.id },
+      fetch: (_, options) => this.#fetch('/chat', options),
+    })
     const request = { chatId: 'main', messages: [sent], messageId: undefined, abortSignal: undefined }
     let last: UIMessageChunk['type'] | undefined
     const watch = new TransformStream<UIMessageChunk>({
-      transform: (chunk, out) => out.enqueue(((last = chunk.type), chunk)),
+      transform: (chunk, out) => out.enqueue(((last = last === 'abort' ? last : chunk.type), chunk)),
     })
     const stream = (await transport.sendMessages({ ...request, trigger: 'submit-message' })).pipeThrough(
       watch,
