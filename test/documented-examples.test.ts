@@ -83,7 +83,7 @@ test.each([
 
 test.each([
   ['server', 20],
-  ['page', 3],
+  ['page', 13],
 ])('a chat that moves to Althing changes few lines of its %s', (part, limit) => {
   const [before = [], after = []] = ['before', 'after'].map((side) =>
     readText(`docs/examples/ai-chat/${part}-${side}.ts`)

@@ -42,7 +42,7 @@ export async function save(
   agents: Agents,
   agent: string,
   message: UIMessage,
-  key: string,
+  key?: string,
 ): Promise<UIMessage[]> {
   return (await agents.call(agent, 'save', JSON.stringify(message), { key })).map(parse)
 }

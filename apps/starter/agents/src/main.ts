@@ -2,11 +2,12 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import type { AddressInfo } from 'node:net'
 import { serve } from '@hono/node-server'
+import type { UIMessage } from 'ai'
 import { open, shutdown } from 'althing'
 import { createMiddleware } from 'althing/hono'
 import { Hono } from 'hono'
 import { bodyLimit } from 'hono/body-limit'
-import { historyOf, openAgents } from './agents.ts'
+import { historyOf, openAgents, save } from './agents.ts'
 import { openTurns } from './turns.ts'
 
 const althing = await open(process.env.ALTHING_URL || 'file:./data/store', { compatibility: '0.7' })
@@ -28,22 +29,18 @@ app.get('/agents', async ({ req, json }) => json(await agents.list({ after: req.
 app.get(agentPath, async ({ req, json }) => json(await historyOf(agents, req.param('agent'))))
 
 // One call serves all requests of the page. With a login, pass the signed-in user here.
-app.all(`${agentPath}/chat/*`, bodyLimit({ maxSize: 1_000_000 }), ({ req }) =>
-  chat.handle(req.raw, { user: req.param('agent') }),
-)
+app.all(`${agentPath}/chat/*`, bodyLimit({ maxSize: 1_000_000 }), ({ req }) => {
+  const user = req.param('agent')
+  // The page sends its last message, and the agent has the others.
+  return chat.handle(req.raw, {
+    user,
+    messages: (sent) => save(agents, user, sent.messages.at(-1) as UIMessage),
+  })
+})
 
 app.delete(agentPath, async ({ req, body }) => {
   const key = req.param('agent')
-  await chat.stop(key, 'main')
-  let cursor: string | undefined
-  do {
-    const page = await althing.workflows.search({ name: 'turn', key, cursor })
-    for (const { id } of page.transactions) {
-      await chat.turns.terminate(id)
-      await chat.turns.erase(id)
-    }
-    cursor = page.cursor
-  } while (cursor !== undefined)
+  await chat.erase(key)
   await agents.destroy(key, { erase: true })
   return body(null, 204)
 })

@@ -62,7 +62,7 @@ await test('an agent', { timeout: 120_000 }, async (context) => {
   const answerTo = async (id: string, text: string) => await (await ask(id, text)).text()
   const history = async () => (await (await call('/ada')).json()) as UIMessage[]
 
-  await context.test('answers a repeated request once, and an edited question again', async () => {
+  await context.test('replaces the answer to a repeated or edited question', async () => {
     for (const id of ['1', '1']) assert.match(await answerTo(id, 'hello'), /"delta":"2 messages"/)
     assert.match(await answerTo('2', 'hello'), /"delta":"4 messages"/)
     assert.match(await answerTo('1', 'edited'), /"delta":"2 messages"/)

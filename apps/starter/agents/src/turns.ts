@@ -1,5 +1,5 @@
 // A turn is a workflow. Each model call and tool call is a step, so a crash repeats only those that were running.
-import { convertToModelMessages, streamText, type UIMessage } from 'ai'
+import { convertToModelMessages, streamText } from 'ai'
 import type { Althing, WorkflowContext } from 'althing'
 import { durable, openChat } from 'althing/ai'
 import { type Agents, save } from './agents.ts'
@@ -13,15 +13,13 @@ export function openTurns(althing: Althing, agents: Agents) {
   const researchers = althing.workflows.open('research', subAgent, { concurrency: 1_000 })
 
   return openChat(althing, 'turn', {
-    async answer({ user, messages, durable, workflow }) {
-      const asked = messages.at(-1) as UIMessage
-      const conversation = await workflow.step('history', ({ key }) => save(agents, user, asked, key))
+    async answer({ messages, durable, workflow }) {
       const research = researchWith((topic) => workflow.child('research', researchers, topic))
       const result = streamText({
         ...durable({ model, tools: { search, sendMail, research }, toolApproval }),
         ...rounds,
         // A stopped turn, or an approval that nobody answered, leaves a call without its result.
-        messages: await convertToModelMessages(conversation, { ignoreIncompleteToolCalls: true }),
+        messages: await convertToModelMessages(messages, { ignoreIncompleteToolCalls: true }),
       })
       return result.toUIMessageStream()
     },

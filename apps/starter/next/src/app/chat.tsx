@@ -1,16 +1,7 @@
 'use client'
 import { useChat } from '@ai-sdk/react'
-import { DefaultChatTransport, type UIMessage } from 'ai'
+import { APICallError, type UIMessage } from 'ai'
 import { useEffect, useState } from 'react'
-
-const transport = new DefaultChatTransport({
-  async fetch(url, request) {
-    const response = await fetch(url, request)
-    // The platform answers so when an instance dies or times out.
-    if (response.status >= 502) throw new TypeError(`fetch failed with status ${response.status}`)
-    return response
-  },
-})
 
 export function Chat({ id, messages }: { id: string; messages: UIMessage[] }) {
   const [text, setText] = useState('')
@@ -20,9 +11,11 @@ export function Chat({ id, messages }: { id: string; messages: UIMessage[] }) {
   const chat = useChat({
     id,
     messages,
-    transport,
     resume: true,
-    onError: (error) => isCut(error) && cutOff(),
+    // A question that has not arrived keeps its error.
+    onError(error) {
+      if (isCut(error) && chat.messages.at(-1)?.role === 'assistant') cutOff()
+    },
     onFinish: ({ finishReason, isAbort, isError }) => finishReason || isAbort || isError || cutOff(),
   })
   const { resumeStream, status, error } = chat
@@ -30,6 +23,8 @@ export function Chat({ id, messages }: { id: string; messages: UIMessage[] }) {
     const timer = cuts > 0 ? setTimeout(() => void resumeStream(), 1000) : undefined
     return () => clearTimeout(timer)
   }, [cuts, resumeStream])
+  const last = chat.messages.at(-1)
+  const stop = () => fetch(`/api/chat/${id}/stream?message=${last?.id}`, { method: 'DELETE' })
 
   return (
     <section data-status={status}>
@@ -39,7 +34,9 @@ export function Chat({ id, messages }: { id: string; messages: UIMessage[] }) {
           {message.parts.map((part) => (part.type === 'text' ? part.text : '')).join('')}
         </p>
       ))}
-      {error && <p role="alert">{isCut(error) ? 'Reconnecting…' : error.message}</p>}
+      {error && (
+        <p role="alert">{isCut(error) && last?.role === 'assistant' ? 'Reconnecting…' : error.message}</p>
+      )}
       <form
         onSubmit={(event) => {
           event.preventDefault()
@@ -51,7 +48,7 @@ export function Chat({ id, messages }: { id: string; messages: UIMessage[] }) {
         <button type="submit" disabled={text.trim() === ''}>
           Send
         </button>
-        <button type="button" onClick={() => void fetch(`/api/chat/${id}/stream`, { method: 'DELETE' })}>
+        <button type="button" onClick={() => void stop()}>
           Stop
         </button>
       </form>
@@ -59,7 +56,8 @@ export function Chat({ id, messages }: { id: string; messages: UIMessage[] }) {
   )
 }
 
-/** `fetch` reports a lost connection as a `TypeError`. Other errors come from the turn or the server. */
+/** `fetch` reports a lost connection as a `TypeError`. A failed turn or a refused message is no reason to resume. */
 function isCut(error: Error): boolean {
-  return error instanceof TypeError
+  if (APICallError.isInstance(error)) return error.isRetryable && error.url.endsWith('/stream')
+  return error instanceof TypeError || error.message.endsWith('resume the stream')
 }
