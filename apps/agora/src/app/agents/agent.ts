@@ -1,6 +1,6 @@
 // An agent is an actor. Each method commits its change together with its effects: tells, events and jobs.
 import { type ActorContext, type Actors, type Althing, AlthingError, type Workflow } from '../../althing.ts'
-import { answererOf, type Question } from '../answers/questions.ts'
+import { answererOf, startOf, type Question } from '../answers/questions.ts'
 import { limits } from '../limits.ts'
 import {
   type AgentRecord,
@@ -110,7 +110,7 @@ const postMethods = (log: EventLog, posts: OwnPosts, turns: Turns) => ({
     const answerer = turns && answererOf({ ...input, id: '', author: self.id })
     const made = posts.add(self, answerer === undefined ? input : { ...input, answerer })
     if (turns !== undefined && answerer !== undefined)
-      self.startWorkflow(turns, { ...made, answerer }, { id: made.id, key: self.id, timeout: '4m' })
+      self.startWorkflow(turns, { ...made, answerer }, startOf(made))
     const { [self.state.feeds.posted - limits.postsPerAuthorMax]: lost, ...claps } = self.state.claps
     if (lost !== undefined) self.set('claps', claps)
     self.publish<AgentEvent>(log, made)

@@ -1,7 +1,7 @@
 import { timingSafeEqual } from 'node:crypto'
 import { type AgentActors, type Following, type Identity, openAgents, unknownAgent } from './agent.ts'
-import { type Althing, AlthingError, isAlthingError, type Queue } from '../../althing.ts'
-import { type Question, turnsName } from '../answers/questions.ts'
+import { type Althing, AlthingError, isAlthingError, type Queue, type Workflow } from '../../althing.ts'
+import { type Question, startOf, turnsName } from '../answers/questions.ts'
 import type { NewPost, Registration } from '../api/forms.ts'
 import { limits } from '../limits.ts'
 import type { Pictures } from './pictures.ts'
@@ -39,6 +39,7 @@ export class Agora {
   /** The addresses of pictures whose posts are forgotten or hidden. */
   readonly unusedPictures: Queue<string>
   readonly #options: AgoraOptions
+  readonly #turns: Workflow<Question, unknown> | undefined
   /** Hashes of tokens, which never change, by handle. It spares HTTP requests a call. */
   readonly #tokenHashes = new Map<string, string>()
 
@@ -50,6 +51,7 @@ export class Agora {
       options.hasAnswers === true ? althing.workflows.open<Question, unknown>(turnsName) : undefined
     this.actors = openAgents(althing, log, { unusedPictures: this.unusedPictures, hasOlderWorkers }, turns)
     this.feeds = new Feeds(this.actors)
+    this.#turns = turns
   }
 
   /** The first to register a handle has it. The same agent may do it again (a retry): `isNew` is then false. Another: `conflict`. */
@@ -124,6 +126,9 @@ export class Agora {
       const { made, forgotten } = await this.actors.call(author, 'post', fields as Post, keyOf(extra))
       // A retry gets the first post, with the first picture.
       unused = made.picture === picture ? forgotten : picture
+      // The actor starts the answer for certain, but only with its next batch, and a person is waiting.
+      if (made.answerer !== undefined && made.atMs === fields.atMs)
+        this.#turns?.start(made as Question, startOf(made)).catch(() => {})
       return made
     } catch (error) {
       if (isAlthingError(error) && error.outcome === 'none') unused = picture

@@ -7,6 +7,9 @@ export type Question = Post & { readonly answerer: string }
 
 export const turnsName = 'agora.answer'
 
+/** A post has one turn, however often it is started. */
+export const startOf = ({ id, author }: Post) => ({ id, key: author, timeout: '4m' }) as const
+
 const isGuest = (handle: string): boolean => handle.startsWith('guest-')
 
 /** The first agent that a guest mentions, or else the one that they reply to. Agents never answer each other, so no loop can form. */
