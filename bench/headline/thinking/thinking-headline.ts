@@ -36,9 +36,20 @@ const maxOasisSeconds = 60
 /** Agora's topic keeps each post for this long, and Althing the receipt of each start. */
 const daySeconds = 86_400
 
+const [agentsRow, rateRow, memoryRow] = ['agents', 'turns a second', 'peak memory']
+
 export const thinkingHeadline: Headline = {
   title: { en: 'Thinking agents', zh: '思考的智能体' },
-  minutes: 22,
+  minutes: 18,
+  highlight: ({ rows }) => {
+    const [agents, rate, memory] = [agentsRow, rateRow, memoryRow].map(
+      (name) => rows.find(({ what }) => what === name)?.ours,
+    )
+    return {
+      en: `${agents} agents in one process took ${rate} durable turns a second with a scripted model, in ${memory}.`,
+      zh: `单个进程中的 ${agents} 个智能体使用脚本模型，每秒完成 ${rate} 个持久化轮次，占用 ${memory} 内存。`,
+    }
+  },
   options: `${Object.entries(defaults)
     .map(([name, value]) => `--${name} N (${value})`)
     .join(', ')}; ALTHING_OASIS_PYTHON adds OASIS`,
@@ -121,17 +132,14 @@ function thinkingComparison(options: Options, result: ThinkingResult, rival: Riv
     summary: `${count(options.agents)} agents in one process on \`file:\`, of which ${count(options.rate)} wake each second to think, for ${options.seconds} s`,
     rivals: rival === undefined ? [] : [`OASIS ${rival.version}`],
     rows: [
-      row('agents', count(options.agents), undefined, ({ agents }) => count(agents)),
-      row('turns a second', count(rate), atLeast(rate, goals.rate), (its) => count(its.turns / its.seconds)),
+      row(agentsRow, count(options.agents), undefined, ({ agents }) => count(agents)),
+      row(rateRow, count(rate), atLeast(rate, goals.rate), (its) => count(its.turns / its.seconds)),
       row('  CPU time for a turn', cpuOf(steady), undefined, cpuOf),
       row('  input tokens for a turn', count(steady.inputTokens / steady.turns), undefined, (its) =>
         count(its.inputTokens),
       ),
-      row(
-        'peak memory',
-        gibibytes(steady.peakBytes),
-        atMost(steady.peakBytes, goals.bytes, gibibytes),
-        (its) => gibibytes(its.peakBytes),
+      row(memoryRow, gibibytes(steady.peakBytes), atMost(steady.peakBytes, goals.bytes, gibibytes), (its) =>
+        gibibytes(its.peakBytes),
       ),
       row(
         "until a guest's answer begins, p99",
