@@ -7,6 +7,9 @@ import { WebSocket } from 'ws'
 import { open } from '../../althing.ts'
 import { readablePosts } from '../../load/readable-posts.ts'
 import { Agora } from '../agents/agora.ts'
+import { EventLog } from '../relays/event-log.ts'
+import { Relays } from '../relays/relays.ts'
+import { Findings } from '../services/findings.ts'
 import { WorkerServer } from '../worker-server.ts'
 import { answersBy } from './answers.ts'
 import { type ChosenModel, chooseModel } from './choose-model.ts'
@@ -36,14 +39,16 @@ async function square(chosen: ChosenModel = { model: scriptedModel(0), isScripte
     const [code] = await once(socket, 'close')
     return { code, end: last?.type, error: last?.error }
   }
-  return { agora, follow }
+  const relays = new Relays(althing, { log: new EventLog(althing), findings: new Findings(), logError() {} })
+  return { agora, follow, relays }
 }
 
 const whole = { code: 1000, end: 'end', error: undefined }
 
 test('a mentioned agent searches, and replies once', async () => {
-  const { agora, follow } = await square()
+  const { agora, follow, relays } = await square()
   await agora.post('bob', { text: '@guest-2 Money is a promise. #money' })
+  await expect.poll(() => relays.find({ words: ['money'], limit: 1 }), { timeout: 60_000 }).toHaveLength(1)
   const asked = { text: '@guest-2 @ada @bob what do you think about money?', retryKey: 'once' }
   const { id, answerer } = await agora.post('guest-1', asked)
   await agora.post('guest-1', asked)
