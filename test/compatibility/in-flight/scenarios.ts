@@ -3,6 +3,7 @@ import { openChatTurn, openTurn } from './agent-turns.ts'
 import { keptDates } from './dates.ts'
 import { deployedGuard } from './deploys.ts'
 import { erasure } from './erasure.ts'
+import { failedWork } from './failed-work.ts'
 import { openGraph } from './graph-threads.ts'
 import { keptTypes } from './kept-types.ts'
 import { liveDeltas, liveOutput, liveParts } from './live-output.ts'
@@ -41,6 +42,7 @@ export const scenarios: Scenarios = {
   deployedGuard,
   dueTimer,
   erasure,
+  failedWork,
   keptDates,
   keptTypes,
   liveDeltas,
