@@ -41,7 +41,7 @@ export interface JobHooks {
 }
 
 const outage = new AlthingError('unavailable', 'the store is away', { outcome: 'unknown' })
-const cutOff = new AlthingError('unavailable', 'this process is cut off', { outcome: 'none' })
+export const cutOff = new AlthingError('unavailable', 'this process is cut off', { outcome: 'none' })
 /** With the default `maxOutage`. */
 const leaseMs = 65_000
 

@@ -61,6 +61,7 @@ export class LongLifeBed {
   async process(compatibility: Compatibility = newestRelease): Promise<TransactionService> {
     await this.#stop()
     const { store, jobs } = this.#jobs.reachedBy((this.link = { isCutOff: false }))
+    if (this.#postgres !== undefined) this.#postgres.link = this.link
     const parts = partsOfClient({ store, world: this.#world }, { compatibility })
     return (this.#service = new TransactionService(parts, jobs))
   }

@@ -12,7 +12,7 @@ import type { Random, World } from '../../src/core/contracts/world.ts'
 import { connectPostgres, type PostgresAccess } from '../../src/engines/postgres/open-postgres-store.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { PostgresServer } from '../engines/servers/postgres-server.ts'
-import type { CrashingJobs } from './crashing-jobs.ts'
+import { type Client, type CrashingJobs, cutOff } from './crashing-jobs.ts'
 import type { VirtualLoop } from './virtual-loop.ts'
 
 const runTables = ['runs', 'run_steps', 'run_tags', 'run_signals']
@@ -29,6 +29,8 @@ const reset = `
 export class PostgresPlace {
   /** How many runs the upgrades have found in keys. Workers have moved others before. */
   moved = 0
+  /** While it is cut off, no start, signal or other commit from outside a task reaches the tables. */
+  link: Client = { isCutOff: false }
   readonly #server: PostgresServer
   readonly #world = createNodeWorld({ dataFolder: tmpdir(), logger: { log: () => {} } })
   #store!: Store
@@ -51,6 +53,7 @@ export class PostgresPlace {
     const store = await this.#connect(loop)
     this.#store = store
     this.#loop = loop
+    this.link = { isCutOff: false }
     if (isOnTables) await this.#raise(true)
     return decorated<Store>(store, {
       txn: (...args) => loop.waitFor(store.txn(...args)),
@@ -119,18 +122,23 @@ export class PostgresPlace {
 
   #connect(loop?: VirtualLoop): Promise<Store> {
     const postgresRuns = async (access: PostgresAccess) =>
-      loop === undefined ? runFormat(access) : heldFormat(access, loop)
+      loop === undefined ? runFormat(access) : heldFormat(access, loop, () => this.link)
     const options = { url: this.#server.url, schema: 'althing', timeoutMs: 60_000 }
     return connectPostgres(this.#world, options, { ...declaredAdapters(), postgresRuns })
   }
 }
 
-function heldFormat(access: PostgresAccess, loop: VirtualLoop): ReturnType<typeof runFormat> {
+function heldFormat(
+  access: PostgresAccess,
+  loop: VirtualLoop,
+  link: () => Client,
+): ReturnType<typeof runFormat> {
   const run: PostgresAccess['connection']['run'] = (...args) => loop.waitFor(access.connection.run(...args))
   const format = runFormat({ ...access, connection: decorated(access.connection, { run }) })
   const open: RunFormat['open'] = (parts, jobs) => {
     const tables = format.open(parts, jobs)
     const commit: RunTables['commit'] = async (given, options) => {
+      if (link().isCutOff) throw cutOff
       const isWritten = await tables.commit(given, options)
       if (isWritten) (jobs as CrashingJobs).add(given.wake)
       return isWritten
