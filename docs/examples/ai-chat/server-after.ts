@@ -34,5 +34,8 @@ const chat = openChat(althing, 'chat', {
 
 export async function route(request: Request): Promise<Response> {
   const user = await userOf(request)
-  return await chat.handle(request, { user })
+  return await chat.handle(request, {
+    user,
+    messages: ({ chatId, messages }) => db.saveChat(user, chatId, messages).then(() => messages),
+  })
 }

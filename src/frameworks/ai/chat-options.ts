@@ -65,8 +65,8 @@ export interface ChatRequestOptions<Context = undefined, Message extends UIMessa
   /** The parsed body of a POST, if you have read it already. Default: the request's own. */
   readonly body?: unknown
   /**
-   * Saves the page's message, and returns the conversation that ends with it. It runs before each new turn, once the
-   * previous answer is saved. Default: the messages that the page has sent.
+   * Saves the page's message, and returns the conversation that ends with it. It runs before each new turn, after
+   * waiting up to 10 s for the previous answer to be saved. Default: the messages that the page has sent.
    */
   readonly messages?: (
     sent: Pick<ChatRequest<Message>, 'chatId' | 'messages' | 'body'>,
