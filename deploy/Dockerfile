@@ -1,11 +1,11 @@
 # The image of a node. Put the package beside this file, then build:
 #
 #   npm pack --pack-destination deploy    # in a checkout
-#   docker build --tag althing:0.7.0 deploy
+#   docker build --tag althing:0.8.0 deploy
 ARG BASE=node:26-alpine
 
 FROM ${BASE} AS install
-ARG VERSION=0.7.0
+ARG VERSION=0.8.0
 COPY althing-${VERSION}.tgz /tmp/althing.tgz
 RUN npm install --prefix /opt/althing --omit=dev --ignore-scripts --no-audit --no-fund /tmp/althing.tgz
 # A node needs no types and no pages.

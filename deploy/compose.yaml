@@ -3,7 +3,7 @@
 name: althing
 
 x-container: &container
-  image: ${IMAGE:-althing:0.7.0}
+  image: ${IMAGE:-althing:0.8.0}
   init: true
   read_only: true
   cap_drop: [ALL]

@@ -38,7 +38,6 @@ const entryFolders = {
     'history',
     'invariants',
     'recipe-simulation',
-    'sagas',
     'simulate',
     'store-simulation',
     'workflows',

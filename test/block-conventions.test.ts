@@ -26,7 +26,7 @@ const address = '127.0.0.1:1'
 const copying =
   ({ topics }: Althing) =>
   (flow: Flow) =>
-    flow.from(topics.topic('from')).to(topics.topic('to'))
+    flow.from(topics.open('from')).to(topics.open('to'))
 
 const rows: Record<BlockName, Row> = {
   actors: {
@@ -111,11 +111,11 @@ const rows: Record<BlockName, Row> = {
     handles: (althing) => [althing.streams.run('a', copying(althing))],
   },
   topics: {
-    use: ({ topics }, name, call) => topics.topic(name).publish(1, call),
-    handles: ({ topics }) => [topics.topic('a').consume('b')],
+    use: ({ topics }, name, call) => topics.open(name).publish(1, call),
+    handles: ({ topics }) => [topics.open('a').consume('b')],
   },
   transactions: {
-    use: ({ transactions }, name, call) => transactions.saga(name).start(1, call),
+    use: ({ transactions }, name, call) => transactions.open(name).start(1, call),
     handles: ({ transactions }) => [
       transactions.standIn('a', { a: transactions.storeParticipant({ prepare: nothing }) }),
     ],

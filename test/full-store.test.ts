@@ -50,7 +50,7 @@ const accounts = ({ actors }: Althing) =>
   })
 
 const order = ({ transactions }: Althing, undone: string[] = []) =>
-  transactions.saga('order', async (saga, _input: null) => {
+  transactions.open('order', async (saga, _input: null) => {
     await saga.step('reserve', () => 1, { compensate: () => void undone.push(saga.id) })
     await saga.waitFor('approval')
     return await saga.step('charge', () => 'paid')
@@ -70,7 +70,7 @@ describe('a full store', () => {
       await oldAccounts.call('ann', 'note', 'x')
       for (const path of ['/a/1', '/a/2', '/b/3']) await old.files.write(path, 'x', { parents: true })
       await old.caches.open('users', { ttl: '1h' }).set('ann', 1)
-      await old.topics.topic('orders', { partitions: 1 }).publish(1)
+      await old.topics.open('orders', { partitions: 1 }).publish(1)
       for (const path of ['/p', '/p/c']) await old.tree.create(path)
       await sleep(world, 2_000)
       await old.close()
@@ -126,7 +126,7 @@ describe('a full store', () => {
       await expect(users.set('bob', 1)).rejects.toMatchObject(noSpace)
       await users.clear()
 
-      const topic = app.topics.topic('orders', { partitions: 1 })
+      const topic = app.topics.open('orders', { partitions: 1 })
       const consumer = topic.consume('billing', { commit: 'manual' })
       for await (const message of consumer) {
         await consumer.commit(message)
@@ -185,7 +185,7 @@ const workers: Record<string, (app: Althing, work: () => void) => Promise<unknow
   },
   task: ({ compute }, work) => compute.work({ tasks: { work } }).then(() => compute.run('work', 1)),
   saga: ({ transactions }, work) =>
-    transactions.saga('s', (saga, _input: null) => saga.step('a', work)).run(null),
+    transactions.open('s', (saga, _input: null) => saga.step('a', work)).run(null),
   async 'cron run'({ cron, world }, run) {
     await cron.schedule({ name: 'c', schedule: '0 3 1 6 *', run })
     await cron.runNow('c')

@@ -17,7 +17,7 @@ const times = (length: number, each: (i: number) => Promise<unknown>) =>
 test('workflows are counted from the index, which each sweep repairs by one page', () =>
   simulated(async ({ workflows, store, raw, world }, another) => {
     const worker = another().workflows
-    const order = worker.saga('or/der', async (saga) => {
+    const order = worker.open('or/der', async (saga) => {
       if (saga.id === 'parked') {
         await saga.pointOfNoReturn()
         await saga.step('ship', () => Promise.reject(reject('no')))

@@ -13,7 +13,7 @@ const blocks: Record<string, (althing: Althing, work: () => Promise<void>) => Pr
     queues.open('a').process(work)
   },
   async workflows({ workflows }, work) {
-    const twice = workflows.saga('a', async (saga) => {
+    const twice = workflows.open('a', async (saga) => {
       await saga.step('first', work)
       await saga.step('second', work)
     })
@@ -28,17 +28,17 @@ const blocks: Record<string, (althing: Althing, work: () => Promise<void>) => Pr
     await bus.publish('a', 1)
   },
   async topics({ topics }, work) {
-    await topics.topic('a').publishMany([{ data: 1 }, { data: 2 }])
+    await topics.open('a').publishMany([{ data: 1 }, { data: 2 }])
     void (async () => {
-      for await (const _ of topics.topic('a').consume('group')) await work()
+      for await (const _ of topics.open('a').consume('group')) await work()
     })()
   },
   async streams({ topics, streams }, work) {
-    const input = topics.topic('in', { partitions: 1 })
+    const input = topics.open('in', { partitions: 1 })
     await input.publishMany([{ data: 1 }, { data: 2 }])
     const call = (): Promise<number> => work().then(() => 1)
     await streams.run('a', (flow) =>
-      flow.from(input).mapAsync(call, { concurrency: 1, timeout: '1h' }).to(topics.topic('out')),
+      flow.from(input).mapAsync(call, { concurrency: 1, timeout: '1h' }).to(topics.open('out')),
     )
   },
   async compute({ compute }, work) {
@@ -90,7 +90,7 @@ describe.each(Object.entries(blocks))('draining %s', (block, start) => {
 
 test('a new consumer does not repeat a slow message', () =>
   simulated(async ({ topics, world }) => {
-    const topic = topics.topic('a', { partitions: 2 })
+    const topic = topics.open('a', { partitions: 2 })
     let handled = 0
     const consume = async (): Promise<void> => {
       for await (const _ of topic.consume('group')) await sleep(world, ++handled * minuteMs)

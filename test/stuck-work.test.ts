@@ -182,7 +182,7 @@ test('a run whose step was active in two crashes is named', () =>
   simulate(async (app, bed) => {
     for (const wanted of [[], [], ['althing workflows history report huge']]) {
       const process = bed.spawn(`worker-${app.world.clock.monotonicMs()}`, async (worker) => {
-        const report = client(worker).workflows.saga('report', (run) => run.step('load', never))
+        const report = client(worker).workflows.open('report', (run) => run.step('load', never))
         await report.start(1, { id: 'huge' })
       })
       await sleep(app.world, 30_000)
@@ -197,7 +197,7 @@ test('jobs, runs and tells whose code no process has are named, until it is back
       const chats = althing.actors.open('chats', { state: {}, partitions: 1, methods: { say: () => {} } })
       await chats.host()
       althing.queues.open('mails').process(() => {})
-      return althing.workflows.saga('trial', (run) => run.sleep('month', '30d'))
+      return althing.workflows.open('trial', (run) => run.sleep('month', '30d'))
     }
     const old = new Althing(overriding(app.store, { close: async () => {} }), app.world)
     await (await define(old)).start(1, { id: 'ada' })
@@ -233,7 +233,7 @@ test.each([
   [['parked'], []],
 ] as const)('a parked run is named if others wait behind it (exclude: %j)', (exclude, wanted) =>
   simulate(async (app) => {
-    const order = client(app).workflows.saga(
+    const order = client(app).workflows.open(
       'order',
       async (run, isBad: boolean) => {
         await run.step('charge', () => 1, { compensate: () => Promise.reject(reject('frozen')) })
@@ -260,7 +260,7 @@ test('ten-minute jobs that report progress give no finding through rolling deplo
       void bed.spawn(`web-${processes++}`, async (web) => {
         const althing = client(web, lines)
         running.push(althing)
-        await althing.workflows.saga('trial', (run) => run.sleep('month', '30d')).start(1, { id: 'ada' })
+        await althing.workflows.open('trial', (run) => run.sleep('month', '30d')).start(1, { id: 'ada' })
         althing.queues.open<number>('videos').process(
           async ({ data, progress, signal }) => {
             starts++

@@ -1,7 +1,7 @@
 // The compiler checks the types in this file, including each expected error.
 import { expect, expectTypeOf, test } from 'vitest'
 import { queueSettings } from '../src/blocks/queues/queue-settings.ts'
-import type { Saga, SagaHandle } from '../src/blocks/transactions/index.ts'
+import type { WorkflowContext, Workflow } from '../src/blocks/transactions/index.ts'
 import { type Item, open } from '../src/index.ts'
 
 test('job results are typed', async () => {
@@ -20,7 +20,7 @@ test('signal names and payloads are typed', async () => {
   await using althing = await open('memory:', { accept: ['durable'] })
   expect(althing.workflows).toBe(althing.transactions)
   type Signals = { approved: { by: string }; nudged: undefined }
-  const reviews = althing.workflows.saga<null, string, Signals>('review', async (saga) => {
+  const reviews = althing.workflows.open<null, string, Signals>('review', async (saga) => {
     const { by } = await saga.waitFor('approved')
     // @ts-expect-error There is no such signal.
     if (by === '') await saga.waitFor('aproved')
@@ -36,8 +36,10 @@ test('signal names and payloads are typed', async () => {
   await reviews.signal(id, 'approved')
   // @ts-expect-error The payload has the wrong type.
   await reviews.signal(id, 'approved', { by: 1 })
-  const untyped = althing.workflows.saga('untyped', (saga: Saga, name: string) => saga.waitFor<number>(name))
-  expectTypeOf(untyped).toEqualTypeOf<SagaHandle<string, number>>()
+  const untyped = althing.workflows.open('untyped', (saga: WorkflowContext, name: string) =>
+    saga.waitFor<number>(name),
+  )
+  expectTypeOf(untyped).toEqualTypeOf<Workflow<string, number>>()
 })
 
 test('a read of the store is typed only on request', async () => {

@@ -20,7 +20,6 @@ import { AlthingError, open, openBlobs, shutdown, type WorkflowContext } from 'a
 import { durable, durableStream, openChat } from 'althing/ai'
 import { BloomFilter, CacheService, createHttpCache, createMemoryCache, ReplicatedCache } from 'althing/cache'
 import { Queue, QueueEvents, Worker } from 'althing/bullmq'
-import { testSaga } from 'althing/testing/sagas'
 import { testWorkflow } from 'althing/testing/workflows'
 import {
   Barriers,
@@ -209,7 +208,7 @@ describe('an option that is `undefined` counts as not given, by', () => {
         'a',
         (flow) =>
           flow
-            .from(topics.topic('a'), none('SourceOptions'))
+            .from(topics.open('a'), none('SourceOptions'))
             .mapAsync(Number, none('AsyncMapOptions'))
             .keyBy()
             .aggregate('b', aggregates.top(1, Number, none('TopOptions')), none('StateOptions')),
@@ -252,7 +251,7 @@ describe('an option that is `undefined` counts as not given, by', () => {
     expect((await route(new Request('http://127.0.0.1/work'))).status).toBe(401)
   })
 
-  test('the test kit of sagas', () => testSaga(({ sleep }) => sleep('1d'), none('SagaTestOptions')))
+  test('the test kit of sagas', () => testWorkflow(({ sleep }) => sleep('1d'), none('SagaTestOptions')))
 
   test('the test kit of workflows', () =>
     testWorkflow(({ sleep }) => sleep('1d'), none('WorkflowTestOptions')))
@@ -260,7 +259,7 @@ describe('an option that is `undefined` counts as not given, by', () => {
   test('sagas, coordinators and idempotency', async () => {
     await simulated(async (world, store) => {
       await using transactions = new TransactionService({ store, world })
-      const saga = transactions.saga('a', (run) => run.step('one', () => 1, none('StepOptions')), {
+      const saga = transactions.open('a', (run) => run.step('one', () => 1, none('StepOptions')), {
         ...none('SagaOptions'),
         ...none('WorkflowOptions'),
       })
@@ -268,7 +267,7 @@ describe('an option that is `undefined` counts as not given, by', () => {
       await saga.repeat('none', 0, { ...none('RepeatedStartOptions'), every: '1d' })
       expect(await saga.stopRepeating('none')).toBe(true)
       await expect(saga.resume('none', none('ResumeOptions'))).rejects.toMatchObject({ code: 'not-found' })
-      const parent = transactions.saga('parent', async (run) => {
+      const parent = transactions.open('parent', async (run) => {
         await run.transaction('none', () => {}, none('TransactionOptions'))
         await run.createToken('none', none('WorkflowTokenOptions'))
         await run.race({ only: run.step('only', () => 1) }, none('RaceOptions'))
@@ -425,7 +424,7 @@ describe('an option that is `undefined` counts as not given, by', () => {
   test('topics', async () => {
     await simulated(async (world, store) => {
       await using topics = new TopicService({ store, world, ...none('TopicServiceOptions') })
-      const topic = topics.topic<number>('a', none('TopicOptions'))
+      const topic = topics.open<number>('a', none('TopicOptions'))
       await topic.publish(1, none('TopicPublishOptions'))
       await topics.transaction((tx) => tx.publish(topic, 2, none('TopicMessageOptions')))
       await topic.resetOffsets('b', { ...none('ResetOptions'), to: { offsets: { 0: 1 } } })
@@ -458,7 +457,7 @@ describe('an option that is `undefined` counts as not given, by', () => {
       expect(items).toEqual([{ key: 'last', value: 2 }])
       topics.feed('d', { ...none('FeedOptions'), prefix: '/copy/' })
       topics.sink('a', { ...none('SinkOptions'), prefix: '/copy/' })
-      const copied = await topics.topic('d').read()[Symbol.asyncIterator]().next()
+      const copied = await topics.open('d').read()[Symbol.asyncIterator]().next()
       expect(copied.value).toMatchObject({ key: '/copy/b' })
     })
   })

@@ -98,14 +98,14 @@ test('stuck work is shown until it is resolved, and dead letters are replayed in
       methods: { say: (_, n: number) => handle(n) },
     })
     await chats.host()
-    await topics.topic('t').publish(1)
-    await topics.topic('t').resetOffsets('g', { to: 'start' })
+    await topics.open('t').publish(1)
+    await topics.open('t').resetOffsets('g', { to: 'start' })
     expect(await found()).toEqual([])
     for (let n = 0; n < 6; n++) await chats.tell('a', 'say', n)
     const queue = queues.open('q', { attempts: 1 })
     queue.process(() => handle(0))
     await queue.add(1)
-    const saga = workflows.saga('s', async (run) => {
+    const saga = workflows.open('s', async (run) => {
       await run.step('first', () => 1)
       throw new TypeError('x is not a function')
     })
@@ -126,7 +126,7 @@ test('stuck work is shown until it is resolved, and dead letters are replayed in
     expect(await resolve('drop', { dryRun: true, limit: 4 })).toEqual([4, false])
     expect(await resolve('drop', { contains: 'odd' })).toEqual([3, true])
     expect(await resolve('replay')).toEqual([3, true])
-    await topics.topic('t').resetOffsets('g', { to: 'end' })
+    await topics.open('t').resetOffsets('g', { to: 'end' })
     await eventually(world, () => expect(seen).toEqual([0, 2, 4]))
     expect(await found()).toEqual(others)
   })

@@ -82,7 +82,7 @@ async function addGroups(cluster: Cluster): Promise<void> {
   const url = `althing://${(await cluster.target()).addresses.join(',')}`
   const althing = await open(url, { timeout: '30s' })
   try {
-    await althing.topics.topic('idle', { partitions }).publish('message')
+    await althing.topics.open('idle', { partitions }).publish('message')
     await althing.files.write('/idle', 'x'.repeat(1024 * 1024))
   } finally {
     await althing.close()

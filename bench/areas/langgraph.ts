@@ -22,7 +22,7 @@ export async function benchLangGraph(
   const server = await PostgresServer.start({ max_connections: '300' })
   try {
     const urls = { ours: await database(server, 'ours'), peer: await database(server, 'peer') }
-    await (await open(urls.ours, { compatibility: '0.7' })).close()
+    await (await open(urls.ours)).close()
     const saver = PostgresSaver.fromConnString(urls.peer)
     await saver.setup()
     await saver.end()

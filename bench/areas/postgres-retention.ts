@@ -22,7 +22,7 @@ export async function benchPostgresRetention(
   const count = (minutes * 60_000 * batch.length) / batchEveryMs
   try {
     await using althing = await open(server.url, { timeout: '5m' })
-    const topic = althing.topics.topic('bench', {
+    const topic = althing.topics.open('bench', {
       partitions: 4,
       codec: bytesCodec,
       retention: { time: '1m' },

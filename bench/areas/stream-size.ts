@@ -53,7 +53,7 @@ export async function benchStreamSize(print: (text: string) => void): Promise<Ar
 async function figuresAt(url: string, folder: string, keys: number): Promise<SizeFigures> {
   await using althing = await open(url, { timeout: '60s' })
   const name = `keys${keys}`
-  const topic = althing.topics.topic<number>(name)
+  const topic = althing.topics.open<number>(name)
   const build = (flow: Flow) => flow.from(topic).keyBy().aggregate('counts', aggregates.count())
   const instance = async () => (await althing.streams.describe(name)).stages[0]?.instances[0]
   let published = 0

@@ -26,7 +26,7 @@ export async function benchTopicSize(
   try {
     const url = `althing://${(await cluster.target()).addresses.join(',')}`
     await using althing = await open(url, { timeout: '120s' })
-    const topic = althing.topics.topic('size', { partitions: 1, codec: bytesCodec })
+    const topic = althing.topics.open('size', { partitions: 1, codec: bytesCodec })
     const residentMiB = await fill(topic, cluster)
     print(
       formatTable(

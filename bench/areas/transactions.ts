@@ -16,7 +16,7 @@ async function onEngine(
   { transactions, queues }: Althing,
   { seconds, rounds }: BenchOptions,
 ): Promise<Figure[]> {
-  const order = transactions.saga('order', async (saga) => {
+  const order = transactions.open('order', async (saga) => {
     for (const name of ['reserve', 'charge', 'ship']) await saga.step(name, () => 1, { compensate: () => {} })
   })
   // Each job adds the next with its own end: the cheapest durable way to do three steps on a queue.

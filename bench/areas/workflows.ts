@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { type Althing, open } from 'althing'
-import type { Saga } from 'althing/transactions'
+import type { WorkflowContext } from 'althing/transactions'
 import { PostgresServer, postgresUnavailable } from '../../test/engines/servers/postgres-server.ts'
 import { type Figure, headlineOf, reportOf, tableOfFigures } from '../figure.ts'
 import type { BenchOptions } from '../options.ts'
@@ -62,7 +62,7 @@ async function besideDbos(
 async function lateSteps({ transactions }: Althing, waits: boolean, rounds: number): Promise<Figure> {
   const [early, late, span] = [5, 5_000, 30]
   const startsMs: number[] = []
-  const body = async (saga: Saga, from: number): Promise<void> => {
+  const body = async (saga: WorkflowContext, from: number): Promise<void> => {
     // Most of the history is made in parallel, so that a round is short.
     const filled = Math.max(0, from - 100)
     await Promise.all(Array.from({ length: filled }, () => saga.step('fill', () => 1)))
@@ -71,7 +71,7 @@ async function lateSteps({ transactions }: Althing, waits: boolean, rounds: numb
       await saga.step('work', () => (startsMs[step] = performance.now()))
     }
   }
-  const long = transactions.saga(`long ${waits}`, body)
+  const long = transactions.open(`long ${waits}`, body)
   const tookMs = async (from: number): Promise<number> => {
     await long.run(from)
     return ((startsMs[from + span] as number) - (startsMs[from] as number)) / span - (waits ? 10 : 0)
@@ -87,7 +87,7 @@ async function lateSteps({ transactions }: Althing, waits: boolean, rounds: numb
 
 export async function benchWorkflows(options: BenchOptions, print: Print): Promise<AreaResult> {
   const figures = await onPostgres(async (url) => {
-    await using althing = await open(url, { compatibility: '0.7' })
+    await using althing = await open(url)
     const rates = await besideDbos(althing, url, options)
     return [
       ...rates,
@@ -108,7 +108,7 @@ export async function benchChildWorkflows({ rounds }: BenchOptions, print: Print
   const sized = (count: number) => ({ count, ours: [] as number[], peer: [] as number[] })
   const [few, many] = [sized(500), sized(5_000)]
   await onPostgres(async (url) => {
-    await using althing = await open(url, { compatibility: '0.7' })
+    await using althing = await open(url)
     await using fanOut = await openFanOut(althing, url)
     for (const side of ['ours', 'peer'] as const) {
       await secondsOf(fanOut[side], 2 * few.count)
@@ -132,7 +132,7 @@ export async function benchChildWorkflows({ rounds }: BenchOptions, print: Print
 
 /** Starts one saga, and copies its record and its timer. Starting each would take a quarter of an hour. */
 async function fillWithSleepers({ transactions, raw, queues }: Althing, sleepers: number): Promise<void> {
-  const trial = transactions.saga('trial', (saga) => saga.sleep('trial', '30d'))
+  const trial = transactions.open('trial', (saga) => saga.sleep('trial', '30d'))
   await trial.start(null, { id: 'first' })
   while ((await trial.status('first')).steps.length === 0) await sleep(50)
   await transactions.drain()

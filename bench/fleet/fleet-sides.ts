@@ -19,13 +19,13 @@ export const fleetSides = {
     await counters.host()
     return (caller, turn) => counters.call(keyOf(caller, turn), 'add')
   },
-  workflow: async (url) => ourThreeSteps(await open(url, { compatibility: '0.7' })),
+  workflow: async (url) => ourThreeSteps(await open(url)),
   async add(url) {
     const queue = (await open(url)).queues.open('jobs')
     return () => queue.add({ note })
   },
   async publish(url) {
-    const topic = (await open(url)).topics.topic('messages', { partitions: 1 })
+    const topic = (await open(url)).topics.open('messages', { partitions: 1 })
     return (caller, turn) => topic.publish(note, { key: keyOf(caller, turn) })
   },
   append: async (url) => appending(await openOurEvents(url)),

@@ -42,7 +42,7 @@ const builder = new StateGraph(MessagesAnnotation)
   .addConditionalEdges('model', toolsCondition)
   .addEdge('tools', 'model')
 
-const althing = await open(oursUrl, { compatibility: '0.7', timeout: '2m' })
+const althing = await open(oursUrl, { timeout: '2m' })
 const ours = builder.compile({ checkpointer: new AlthingSaver(althing) })
 const peer = builder.compile({ checkpointer: PostgresSaver.fromConnString(peerUrl) })
 

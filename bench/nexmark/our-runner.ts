@@ -9,16 +9,16 @@ const althing = await open(url, { timeout: '60s' })
 const { topics, streams } = althing
 for (const job of jobs) {
   const [data = '', query = ''] = job.split('/')
-  const { partitions } = await topics.topic(`${data}-bid`).describe()
+  const { partitions } = await topics.open(`${data}-bid`).describe()
   const build = (flow: Flow): void =>
     queries[query]
       ?.pipeline(<Name extends keyof Tables>(table: Name) =>
-        flow.from(topics.topic<Tables[Name]>(`${data}-${table}`), {
+        flow.from(topics.open<Tables[Name]>(`${data}-${table}`), {
           time: ({ at }) => at,
           maxDelay: 1_000 * maxDelaySeconds,
         }),
       )
-      .to(topics.topic(`${data}-${query}`))
+      .to(topics.open(`${data}-${query}`))
   const before = process.cpuUsage()
   const options = { partitions: partitions.length, commitEvery: '1s', until: 'end' } as const
   await (await streams.run(`${data}-${query}`, build, options)).done

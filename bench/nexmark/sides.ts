@@ -60,7 +60,7 @@ export class Sides {
           rows.map((row) => `${JSON.stringify(row)}\n`).join(''),
         )
         const messages = rows.map((data, i) => ({ data, key: partitions > 1 ? String(i) : undefined }))
-        await althing.topics.topic(`${name}-${table}`, { partitions }).publishMany(messages)
+        await althing.topics.open(`${name}-${table}`, { partitions }).publishMany(messages)
       }
     }
   }
@@ -96,7 +96,7 @@ export class Sides {
   async rowsOf(job: Job): Promise<{ ours: string[]; flink: string[] }> {
     await using althing = await this.#open()
     const ours: string[] = []
-    for await (const { data } of althing.topics.topic(`${job.data.name}-${job.query}`).read({ until: 'end' }))
+    for await (const { data } of althing.topics.open(`${job.data.name}-${job.query}`).read({ until: 'end' }))
       ours.push(rowText(data as object))
     // Hidden files are not committed.
     const flink = readdirSync(this.#output(job))

@@ -12,10 +12,10 @@ export async function openOurStream(
   const althing = await open(url, { timeout: '60s' })
   const { topics, streams } = althing
   const inputs = {
-    left: topics.topic<BenchEvent>(`${name}-left`),
-    right: topics.topic<BenchEvent>(`${name}-right`),
+    left: topics.open<BenchEvent>(`${name}-left`),
+    right: topics.open<BenchEvent>(`${name}-right`),
   }
-  const output = topics.topic<BenchResult>(`${name}-results`)
+  const output = topics.open<BenchResult>(`${name}-results`)
   const all = [inputs.left, inputs.right, output]
   await Promise.all(all.map((topic) => topic.describe()))
   const build = (flow: Flow): void => {

@@ -3,7 +3,7 @@ import { bytesCodec, open } from 'althing'
 
 const [url = '', offset] = process.argv.slice(2)
 const althing = await open(url)
-const topic = althing.topics.topic('size', { codec: bytesCodec })
+const topic = althing.topics.open('size', { codec: bytesCodec })
 let bytes = 0
 process.on('message', () => process.send?.(bytes))
 for await (const { data } of topic.read({ from: { offsets: { 0: Number(offset) } } })) {

@@ -6,7 +6,7 @@ export async function openOurTopic(url: string, name: string): Promise<TopicDriv
   const log = url.startsWith('kafka:') ? url : undefined
   const folder = url === 'file:' || log !== undefined ? temporaryFolder('topic') : undefined
   const althing = await open(folder === undefined ? url : `file:${folder.path}`, { log, timeout: '60s' })
-  const topic = althing.topics.topic(name, { partitions: 1, codec: bytesCodec })
+  const topic = althing.topics.open(name, { partitions: 1, codec: bytesCodec })
   return {
     publish: (message) => topic.publish(message),
     publishMany: (messages) => topic.publishMany(messages.map((data) => ({ data }))),

@@ -6,8 +6,8 @@ const times = <T>(count: number, each: (i: number) => Promise<T>): Promise<T[]> 
 
 /** A parent that starts its children at once and adds up their results, on Althing and DBOS. Each child has one step. */
 export async function openFanOut({ workflows }: Althing, url: string) {
-  const child = workflows.saga('child', (saga) => saga.step('pay', () => 1))
-  const parent = workflows.saga('parent', async (saga, count: number) =>
+  const child = workflows.open('child', (saga) => saga.step('pay', () => 1))
+  const parent = workflows.open('parent', async (saga, count: number) =>
     sum(await times(count, (i) => saga.child(`child ${i}`, child, i))),
   )
   const { DBOS } = await import('@dbos-inc/dbos-sdk')

@@ -4,7 +4,7 @@ import { open } from 'althing'
 
 const [url = '', seconds] = process.argv.slice(2)
 const althing = await open(url)
-althing.transactions.saga('trial', (saga) => saga.sleep('trial', '30d'))
+althing.workflows.open('trial', (saga) => saga.sleep('trial', '30d'))
 await sleep(2_000)
 const before = process.cpuUsage()
 await sleep(1_000 * Number(seconds))

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Althing, open } from 'althing'
-import { reject, type Saga } from 'althing/transactions'
+import { reject, type WorkflowContext } from 'althing/transactions'
 
 const parkedCount = 10
 const prefix = '/althing/transactions/'
 
-async function order(saga: Saga, isBroken: boolean): Promise<void> {
+async function order(saga: WorkflowContext, isBroken: boolean): Promise<void> {
   await saga.pointOfNoReturn()
   await (isBroken ? saga.step('ship', () => Promise.reject(reject('no address'))) : saga.waitFor('delivered'))
 }
@@ -14,7 +14,7 @@ async function order(saga: Saga, isBroken: boolean): Promise<void> {
 async function fill(url: string, count: number): Promise<void> {
   {
     await using althing = await open(url)
-    const orders = althing.workflows.saga('order', order)
+    const orders = althing.workflows.open('order', order)
     await orders.start(false, { id: '0' })
     while ((await orders.status('0')).steps.length === 0) await sleep(50)
   }
@@ -39,7 +39,7 @@ async function isIndexBuilt({ raw }: Althing): Promise<boolean> {
 export async function openParkedSearch(url: string, count: number) {
   await fill(url, count - parkedCount)
   const althing = await open(url, { timeout: '1m' })
-  const orders = althing.workflows.saga('order', order)
+  const orders = althing.workflows.open('order', order)
   for (let i = 0; i < parkedCount; i++) {
     const { id } = await orders.start(true, { id: `${i}-parked` })
     while ((await orders.status(id)).parked === undefined) await sleep(20)

@@ -3,7 +3,7 @@ import { open } from 'althing'
 import { launchDbos, ourThreeSteps } from './three-steps.ts'
 
 const [side, url = ''] = process.argv.slice(2)
-if (side === 'ours') ourThreeSteps(await open(url, { compatibility: '0.7' }))
+if (side === 'ours') ourThreeSteps(await open(url))
 else {
   await launchDbos(url, { executorID: `${process.pid}` })
   const { DBOS } = await import('@dbos-inc/dbos-sdk')

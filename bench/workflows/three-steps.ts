@@ -10,7 +10,7 @@ export async function openThreeSteps(althing: Althing, url: string) {
 }
 
 export function ourThreeSteps({ transactions }: Althing) {
-  const order = transactions.saga('order', async (saga) => {
+  const order = transactions.open('order', async (saga) => {
     for (const name of stepNames) await saga.step(name, () => 1)
   })
   return () => order.run(null)

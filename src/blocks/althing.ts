@@ -4,13 +4,7 @@ import { checkOptionNames, type Setting } from '../core/contracts/call-options.t
 import { hostname } from 'node:os'
 import { applicationLogger } from '../world/application-logger.ts'
 import { ShutdownBudget, type UnfinishedWork } from '../core/block/shutdown-budget.ts'
-import {
-  asBinding,
-  chosenCompatibility,
-  withCompatibility,
-  keeps,
-  warnOfNoSetting,
-} from '../core/contracts/compatibility.ts'
+import { asBinding, chosenCompatibility, withCompatibility, keeps } from '../core/contracts/compatibility.ts'
 import { reportPlaces } from '../core/admission/place-reports.ts'
 import { detached } from '../core/base/async-context.ts'
 import type { Duration } from '../core/base/duration.ts'
@@ -50,7 +44,7 @@ import {
 } from '../engines/open/open-engine.ts'
 import type { BlobPlace, PairedBlobs } from './files/adapters/paired-blobs.ts'
 import type { LogPlace, PairedLog } from './topics/adapters/paired-log.ts'
-import { codecFor } from '../core/store/codecs.ts'
+import { plainCodec } from '../core/store/codecs.ts'
 import { TypedStore } from '../core/store/typed-store.ts'
 import { NodeDisk } from '../world/disk.ts'
 import { NodeHttpClient } from '../world/http-client.ts'
@@ -251,7 +245,7 @@ export async function open(target: string | OwnClient, options: OpenOptions = {}
   if (options.accept === undefined) acceptedByEnvironment()
   checkHomes(options.homes)
   const isServerless = serverlessOf(options.serverless) !== undefined
-  checkOptionNames(settingOf(options), options, optionNames, 'warn')
+  checkOptionNames(options, optionNames)
   warnOfOtherEngines(kind.schemes[0], options)
   if (options.logger !== undefined) applicationLogger(options.logger)
   if (typeof (options.keepDates ?? false) !== 'boolean')
@@ -278,7 +272,6 @@ export async function open(target: string | OwnClient, options: OpenOptions = {}
     })
     const isOfProgram =
       !(asCommand in options || asBinding in options) && simulatedPlaceOf(options) === undefined
-    if (isOfProgram && scheme !== 'memory') warnOfNoSetting(settingOf(options))
     if (isOfProgram && scheme !== 'memory' && options.serverless === undefined) warnOfServerlessHost()
     return clientOn({ store, world }, scheme, { ...options, ...observers, pairedLog, pairedBlobs, url })
       .althing
@@ -325,7 +318,7 @@ function mayStartWithout(scheme: string, options: OpenOptions): boolean {
  * ```
  */
 export async function openBlobs(url: string, options: EngineOptions = {}): Promise<OpenBlobs> {
-  checkOptionNames(settingOf(options), options, optionNames)
+  checkOptionNames(options, optionNames)
   const { openOwnBlobs } = await lateModule(() => import('./files/adapters/paired-blobs.ts'))
   const { publicBlobs } = await lateModule(() => import('./files/adapters/public-blobs.ts'))
   return publicBlobs(settingOf(options), await openOwnBlobs(url, options))
@@ -432,7 +425,7 @@ export class Althing {
     const world = withSettings(shifts ? { ...logging, isServerless: true, shifts } : logging, options)
     this.world = world
     followHealth(raw, world, base, options)
-    this.store = new TypedStore(raw, codecFor(world), world.clock, world.timers, world)
+    this.store = new TypedStore(raw, plainCodec, world.clock, world.timers)
     this.#parts = {
       store: raw,
       world,
@@ -574,7 +567,7 @@ export class Althing {
    */
   drain(): Promise<void>
   async drain(options?: GracePeriod): Promise<DrainReport | void> {
-    checkOptionNames(this.world, options, ['grace', 'signal'])
+    checkOptionNames(options, ['grace', 'signal'])
     const { grace, signal } = options ?? {}
     const graceMs = grace === undefined ? undefined : durationArgument('grace', grace)
     const budget = new ShutdownBudget(this.world, graceMs)

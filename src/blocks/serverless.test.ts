@@ -12,7 +12,7 @@ function serverless(app: App, wake?: WakeHook) {
   const logged: string[] = []
   const log = (level: string, message: string): void => void (level === 'debug' || logged.push(message))
   const engine = { store: app.store, world: { ...app.world, logger: { log } } }
-  const { althing, parts } = clientOn(engine, 'althing', { compatibility: '0.7', serverless: { wake } })
+  const { althing, parts } = clientOn(engine, 'althing', { serverless: { wake } })
   return { althing, parts, logged, nowMs: () => app.world.clock.wallMs() }
 }
 
@@ -206,7 +206,7 @@ describe('workRoute()', () => {
     new Request('http://localhost/api/work', { headers: authorization ? { authorization } : {} })
 
   test('works only for a caller with the secret', async () => {
-    await using althing = await open('memory:', { compatibility: '0.7', serverless: true })
+    await using althing = await open('memory:', { serverless: true })
     let ran = 0
     const mail = althing.queues.open('mail')
     mail.process(() => ran++)
@@ -243,7 +243,7 @@ describe('refusals', () => {
   })
 
   test('work that needs a resident process says so', async () => {
-    await using althing = await open('memory:', { compatibility: '0.7', serverless: true })
+    await using althing = await open('memory:', { serverless: true })
     const calls = [
       () => althing.actors.open('cart', { state: {}, methods: {} } as never).host(),
       () => althing.queues.open('mail').receive(),

@@ -155,6 +155,6 @@ test('0.4 reads kept dates as text', { tags: 'long' }, async () => {
   expect((await old.store.get('a'))?.value).toEqual(asText)
   expect(await old.caches.open('a').get('a')).toEqual(asText)
   expect(await old.atomics.value('a').get()).toEqual(asText)
-  expect(await firstData(old.topics.topic('a').read())).toEqual(asText)
+  expect(await firstData(old.topics.open('a').read())).toEqual(asText)
   expect((await old.queues.open('a').receive())?.data).toEqual(asText)
 })

@@ -78,7 +78,7 @@ async function breakWork(althing: Althing) {
   const mails = althing.queues.open('mails', { attempts: 1 })
   mails.process(() => (work.isFixed ? work.done.push('mail') : Promise.reject(new Error('mailbox is full'))))
   await mails.add('hello', { id: 'to/ada' })
-  const order = althing.workflows.saga('order', async (saga, _item: string) => {
+  const order = althing.workflows.open('order', async (saga, _item: string) => {
     await saga.step('charge', () => 1, {
       compensate: () =>
         work.isFixed ? work.done.push('refund') : Promise.reject(reject('account is frozen')),

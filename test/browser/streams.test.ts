@@ -9,11 +9,11 @@ test('an operator sees what a watermark waits for, looks up a key, stops a job a
   onTestFinished(() => browser.close().then(() => cluster.stop()))
   await using althing = await open(cluster.url, { timeout: '1m' })
   const { page } = browser
-  const clicks = althing.topics.topic<number>('clicks', { partitions: 2 })
+  const clicks = althing.topics.open<number>('clicks', { partitions: 2 })
   for (const timeMs of [61_000, 62_000, 1_000]) await clicks.publish(timeMs, { partition: 0 })
   const pipeline = (flow: Flow) => {
     const byUser = flow.from(clicks, { time: (timeMs) => timeMs }).keyBy(() => 'ann')
-    byUser.window('minutes', { size: '1m' }, aggregates.count()).to(althing.topics.topic('counts'))
+    byUser.window('minutes', { size: '1m' }, aggregates.count()).to(althing.topics.open('counts'))
     byUser.aggregate('pages', { initial: () => new Set<string>(), add: (all) => all.add('<b>home</b>') })
   }
   const job = await althing.streams.run('visits', pipeline, { partitions: 1 })
@@ -42,7 +42,7 @@ test('an operator sees what a watermark waits for, looks up a key, stops a job a
   await job.done
   await page.locator('[data-test=savepoints]', { hasText: 'before' }).waitFor()
 
-  const payments = althing.topics.topic<number | null>('payments')
+  const payments = althing.topics.open<number | null>('payments')
   await payments.publishMany([1, null, 2].map((data) => ({ data, key: '<i>ann</i>' })))
   const spent = aggregates.sum((cents: number | null) => cents as number)
   const run = () =>

@@ -27,7 +27,7 @@ async function start(): Promise<Althing> {
 /** The release before: its code is gone once it has closed. */
 async function runOldRelease(): Promise<void> {
   const old = await start()
-  await old.workflows.saga('trial', (run) => run.sleep('month', '30d')).start(1, { id: 'ada' })
+  await old.workflows.open('trial', (run) => run.sleep('month', '30d')).start(1, { id: 'ada' })
   await old.actors.open('chats', chats).host()
   await old.cron.schedule({ name: 'cleanup', every: '1h', run: () => {} })
   await old.queues.open('mails').repeat('digest', 1, { every: '1h' })
@@ -47,7 +47,7 @@ async function causeTrouble(app: Althing, other: Althing, code: { isFixed: boole
   await other.cron.schedule({ name: 'report', every: '2h', run: () => {} })
   await other.cron.schedule({ name: 'sync', every: '1m', run: never })
   const refund = () => code.isFixed || Promise.reject(reject('the account is frozen'))
-  const order = app.workflows.saga(
+  const order = app.workflows.open(
     'order',
     async (run, isSoldOut: boolean) => {
       await run.step('charge', () => 1, { compensate: refund })

@@ -9,7 +9,7 @@ test('an operator finds a group that stands still, looks at its next message, an
   onTestFinished(() => browser.close().then(() => cluster.stop()))
   await using althing = await open(cluster.url, { timeout: '1m' })
   const { page } = browser
-  const orders = althing.topics.topic('orders')
+  const orders = althing.topics.open('orders')
   await orders.publishMany([{ data: 'fine' }, { data: '<b>poison</b>' }, { data: 'later' }])
   await orders.resetOffsets('eu/billing', { to: { offsets: { 0: 1 } } })
   await page.goto(`${cluster.consoleOf(1)}#/topics`)

@@ -32,7 +32,7 @@ test('an operator finds a transaction in doubt, and can do only what is safe', a
   await page.getByRole('dialog').getByRole('button', { name: 'Retry now' }).click()
   await page.getByText('Completed').waitFor()
 
-  const leave = transactions.saga('leave', async (saga, who: string) => {
+  const leave = transactions.open('leave', async (saga, who: string) => {
     await saga.step('ask', () => `asked for <i>${who}</i>`)
     return await saga.waitFor('decision')
   })

@@ -86,7 +86,7 @@ export const operations: Record<string, (althing: Althing) => Rows | Promise<Row
     }
   },
   topics({ topics }) {
-    const [orders, accounts] = [topics.topic('orders'), topics.events('accounts', { types: { paid: {} } })]
+    const [orders, accounts] = [topics.open('orders'), topics.events('accounts', { types: { paid: {} } })]
     return {
       publish: (i) => orders.publish(i),
       append: (i) => accounts.append(`a${i}`, [{ type: 'paid', data: i }], { expectedVersion: 0 }),
@@ -95,7 +95,7 @@ export const operations: Record<string, (althing: Althing) => Rows | Promise<Row
     }
   },
   transactions({ transactions }) {
-    const order = transactions.saga('order', (saga) => saga.waitFor('approval'))
+    const order = transactions.open('order', (saga) => saga.waitFor('approval'))
     return {
       once: (i) => transactions.once('pay', { key: `k${i}` }, () => i),
       start: (i) => order.start(i, { id: `o${i}` }),

@@ -31,7 +31,7 @@ const patient = { timeout: 20_000 }
 
 /** The question names a tool to call, or `refuse`. Words after the first, and `mail`, wait for the gate. */
 async function site() {
-  const althing = await open('memory:', { compatibility: '0.7', logger: { log() {} } })
+  const althing = await open('memory:', { logger: { log() {} } })
   onTestFinished(() => althing.close())
   const [gate, requests, saved] = [createDeferred<void>(), [] as string[], [] as UIMessage[]]
   const model = modelOf(async function* (request) {

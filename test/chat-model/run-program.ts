@@ -164,7 +164,7 @@ async function serverOnAlthing({ onEnd, ...app }: App): Promise<Server> {
     },
   })
   const start = () => {
-    const althing = new Althing(shared, world, { accept: ['durable'], compatibility: '0.7' })
+    const althing = new Althing(shared, world, { accept: ['durable'] })
     const chat = openChat(althing, 'chat', {
       answer: ({ messages, durable }) =>
         answer(

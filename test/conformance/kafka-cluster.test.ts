@@ -46,8 +46,8 @@ describe.runIf(kafkaUnavailable() === undefined)('three brokers', { tags: 'long'
     annotate,
   }) => {
     await using althing = await open('memory:', { log: servers.url, timeout: '1m' })
-    const input = althing.topics.topic<number>('input', { partitions: 3, partitioner: 'round-robin' })
-    const output = althing.topics.topic<number>('output', { partitions: 3 })
+    const input = althing.topics.open<number>('input', { partitions: 3, partitioner: 'round-robin' })
+    const output = althing.topics.open<number>('output', { partitions: 3 })
     const acknowledged = new Map<string, number>()
     const load = { sent: 0, isOver: false }
     const publishing = numbers(0, 4).map(async () => {

@@ -95,7 +95,7 @@ describe.runIf(kafkaUnavailable() === undefined && hasOpenssl)('a secured broker
     '%s takes only the right password',
     async (mechanism) => {
       await using althing = await logIn('app', 'secret', mechanism)
-      await althing.topics.topic('shop.any').publish(1)
+      await althing.topics.open('shop.any').publish(1)
       await expect(logIn('app', 'wrong', mechanism)).rejects.toMatchObject({ code: 'unauthenticated' })
     },
   )
@@ -103,7 +103,7 @@ describe.runIf(kafkaUnavailable() === undefined && hasOpenssl)('a secured broker
   test('a client certificate logs in, and is read again for new connections', async () => {
     const tls = { caFile: authority.caFile, ...authority.issue('nobody', 'client') }
     await using althing = await open('memory:', { log: { url: `kafkas://${servers.listeners['SSL']}`, tls } })
-    const topic = althing.topics.topic('shop.any')
+    const topic = althing.topics.open('shop.any')
     await expect(topic.publish(1)).rejects.toMatchObject({ code: 'permission-denied' })
     authority.issue('app', 'client')
     await waitFor(() =>
@@ -122,7 +122,7 @@ describe.runIf(kafkaUnavailable() === undefined && hasOpenssl)('a secured broker
 
   test('the documented ACLs allow groups, lag and transactions, and nothing else', async () => {
     await using althing = await logIn('app')
-    const [input, output] = [althing.topics.topic('shop.in'), althing.topics.topic('shop.out')]
+    const [input, output] = [althing.topics.open('shop.in'), althing.topics.open('shop.out')]
     await input.publish(7)
     const consumer = input.consume('billing')
     for await (const message of consumer) {
@@ -133,8 +133,8 @@ describe.runIf(kafkaUnavailable() === undefined && hasOpenssl)('a secured broker
     await waitFor(async () => expect(await shownOffsets(servers.url, 'althing.billing')).toEqual([1]))
     expect((await althing.topics.list()).map(({ name }) => name)).not.toContain('payroll')
     for (const call of [
-      () => althing.topics.topic('payroll').publish(1),
-      () => althing.topics.topic('shop.new').publish(1),
+      () => althing.topics.open('payroll').publish(1),
+      () => althing.topics.open('shop.new').publish(1),
       () => input.configure({ retention: { time: '1h' } }),
       () => input.trim('end'),
       () => input.remove(),
@@ -144,7 +144,7 @@ describe.runIf(kafkaUnavailable() === undefined && hasOpenssl)('a secured broker
 
   test('a group needs no ACL on groups, and outlives its SASL sessions', async () => {
     await using althing = await logIn('bare')
-    const topic = althing.topics.topic<number>('shop.bare')
+    const topic = althing.topics.open<number>('shop.bare')
     await topic.publish(0)
     for await (const { data } of topic.consume('bare')) {
       if (data === 6) break
@@ -183,7 +183,7 @@ describe.runIf(kafkaUnavailable() === undefined && hasOpenssl)('a secured broker
       false,
     )
     await using althing = await logIn('slow')
-    const topic = althing.topics.topic('shop.slow')
+    const topic = althing.topics.open('shop.slow')
     for (let n = 0; n < 14; n++) await topic.publish('x'.repeat(50_000))
     expect(await dataOf(topic)).toHaveLength(14)
   })

@@ -32,7 +32,7 @@ describe.each(Object.entries(engines))('on %s', (engine, start) => {
     beforeAllTimeout: testTimeoutMs,
     async beforeAll() {
       server = await start()
-      althing = await open(server.url, { compatibility: '0.7', timeout: '1m' })
+      althing = await open(server.url, { timeout: '1m' })
     },
     async afterAll() {
       await althing?.close()

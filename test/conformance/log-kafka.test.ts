@@ -54,11 +54,11 @@ describe.runIf(hasBroker).concurrent('topics on Kafka', () => {
     tags: 'long',
   }, async () => {
     await using althing = await connect()
-    const ours = althing.topics.topic('ours', { partitions: 7, compression: 'gzip' })
+    const ours = althing.topics.open('ours', { partitions: 7, compression: 'gzip' })
     const keys = ['', 'größe', '梨', ...numbers(120, 136).map(intKey)]
     await ours.publishMany(keys.map((key) => ({ key, data: key.repeat(50), headers: { by: key } })))
     // It spans several blocks of each codec.
-    await althing.topics.topic('ours').publish(numbers(0, 50_000).join(), { key: 'large' })
+    await althing.topics.open('ours').publish(numbers(0, 50_000).join(), { key: 'large' })
     await ours.forget('gone')
     await ours.resetOffsets('audit', { to: 'start' })
     await waitFor(async () => expect(await shownOffsets(url, 'althing.audit')).toHaveLength(7))
@@ -68,7 +68,7 @@ describe.runIf(hasBroker).concurrent('topics on Kafka', () => {
     const table = await runWithKafka('test/engines/servers/KafkaPeer.java', ...args)
     const lags = [...table.matchAll(/^althing\.audit +ours +\d+ +0 +\d+ +(\d+)/gm)]
     expect(lags.reduce((sum, [, lag]) => sum + Number(lag), 0)).toBe(keys.length + 2)
-    const got = await all(althing.topics.topic('theirs').read({ until: 'end' }))
+    const got = await all(althing.topics.open('theirs').read({ until: 'end' }))
     const textsOf = (messages: readonly TopicMessage<unknown>[]): string[] =>
       messages
         .map(({ key, data, headers, partition }) => JSON.stringify({ key, data, headers, partition }))
@@ -83,8 +83,8 @@ describe.runIf(hasBroker).concurrent('topics on Kafka', () => {
 
   test('a group moves each message to another topic once, in transactions, through a change of consumer', async () => {
     await using althing = await connect()
-    const orders = althing.topics.topic<number>('orders', { partitions: 2 })
-    const invoices = althing.topics.topic<number>('invoices', { partitions: 2 })
+    const orders = althing.topics.open<number>('orders', { partitions: 2 })
+    const invoices = althing.topics.open<number>('invoices', { partitions: 2 })
     await fill(orders, 0, 10, 2)
     for (let consumers = 0; consumers < 2; consumers++) {
       await using consumer = orders.consume('billing', { commit: 'manual' })
@@ -103,9 +103,9 @@ describe.runIf(hasBroker).concurrent('topics on Kafka', () => {
   test('max.message.bytes refuses only a message that is too large by itself', async () => {
     await createTopic(url, 'narrow', 1, { 'max.message.bytes': '2000', 'compression.type': 'zstd' })
     await using althing = await connect()
-    const topic = althing.topics.topic<number>('narrow')
+    const topic = althing.topics.open<number>('narrow')
     await fill(topic, 0, 500)
-    await expect(althing.topics.topic('narrow').publish('x'.repeat(3_000))).rejects.toMatchObject({
+    await expect(althing.topics.open('narrow').publish('x'.repeat(3_000))).rejects.toMatchObject({
       code: 'too-large',
     })
     expect(await dataOf(topic)).toEqual(numbers(0, 500))
@@ -113,7 +113,7 @@ describe.runIf(hasBroker).concurrent('topics on Kafka', () => {
 
   test('a consumer reads a partition that an operator adds', { tags: 'long' }, async () => {
     await using althing = await connect()
-    const topic = althing.topics.topic<number>('growing', { partitions: 1 })
+    const topic = althing.topics.open<number>('growing', { partitions: 1 })
     const consumer = topic.consume('growing', { from: 'end' })
     const seen = collect(consumer)
     await consumer.ready

@@ -41,7 +41,7 @@ if (unavailable === undefined) {
       vi.stubEnv('ALTHING_USER', 'ada')
       try {
         await using althing = await open('memory:', { log: `nats://${servers.addresses[0]}`, timeout: '2m' })
-        const orders = althing.topics.topic<string>('orders')
+        const orders = althing.topics.open<string>('orders')
         await orders.publish('a lamp')
         expect(await althing.topics.list()).toMatchObject([{ name: 'orders' }])
         expect(await (await althing.raw.openLog?.())?.topics()).toEqual([])

@@ -27,7 +27,7 @@ describe.skipIf((postgresUnavailable() ?? redisUnavailable()) !== undefined)('a 
 
   async function publish(name: string, log: string): Promise<unknown> {
     await using althing = await connect(name, { log })
-    return (await althing.topics.topic('orders', { partitions: 1 }).publish(1)).offset
+    return (await althing.topics.open('orders', { partitions: 1 }).publish(1)).offset
   }
 
   async function started<Server extends { stop(): Promise<unknown> }>(starting: Promise<Server>) {

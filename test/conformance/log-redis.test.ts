@@ -90,7 +90,7 @@ if (unavailable === undefined) {
     test('another store is paired with it by the option log, and by ALTHING_LOG_URL', () =>
       withServer(async (server, openLog) => {
         await using althing = await open('memory:', { log: server.url })
-        const orders = althing.topics.topic<string>('orders', { partitions: 1 })
+        const orders = althing.topics.open<string>('orders', { partitions: 1 })
         await orders.publish('a lamp')
         await using consumer = orders.consume('billing', { from: 'start' })
         expect((await consumer[Symbol.asyncIterator]().next()).value).toMatchObject({

@@ -36,7 +36,7 @@ describe.skipIf(postgresUnavailable() !== undefined)("an administrator's changes
     const { queues, topics } = await connect('moved')
     const transaction = await session('select')
     const fill = async (name: string) => {
-      const [queue, topic] = [queues.open(name), topics.topic(name, { partitions: 1 })]
+      const [queue, topic] = [queues.open(name), topics.open(name, { partitions: 1 })]
       await Promise.all([queue.add(`${name} 1`), topic.publish(`${name} 1`)])
       await transaction.query('begin')
       for (const data of [`${name} 2`, `${name} 3`]) {
@@ -56,9 +56,9 @@ describe.skipIf(postgresUnavailable() !== undefined)("an administrator's changes
       queues.open(name).process(({ data }) => void ran.push(data))
       await expect.poll(() => ran).toEqual(expected)
       await expect
-        .poll(() => dataOf(topics.topic(name).read({ from: 'start', until: 'end' })))
+        .poll(() => dataOf(topics.open(name).read({ from: 'start', until: 'end' })))
         .toEqual(expected)
-      await topics.topic(name).remove()
+      await topics.open(name).remove()
     }
   })
 
@@ -196,7 +196,7 @@ describe.skipIf(postgresUnavailable() !== undefined)("an administrator's changes
       const url = Object.assign(new URL(server.url), { username, password: 'x', search: 'schema=given' })
       await using althing = await current.open(url.href, { timeout: '2m' })
       await althing.locks.with('l', ({ fence }) => althing.store.put('a', 1, { fence }))
-      await Promise.all([althing.queues.open(username).add(1), althing.topics.topic(username).publish(1)])
+      await Promise.all([althing.queues.open(username).add(1), althing.topics.open(username).publish(1)])
     }
     await use('giver')
     const eachTable = (sql: string) =>

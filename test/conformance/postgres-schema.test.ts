@@ -40,11 +40,11 @@ async function use(url: string, { open } = current): Promise<void> {
 }
 
 async function useBlocks({ topics, queues, workflows }: current.Althing, name: string): Promise<void> {
-  await topics.topic(name).publish(1)
-  expect(await dataOf(topics.topic(name).read({ until: 'end' }))).toEqual([1])
+  await topics.open(name).publish(1)
+  expect(await dataOf(topics.open(name).read({ until: 'end' }))).toEqual([1])
   await topics.events(`${name}-events`, { types }).append('a', paid(1), { expectedVersion: 0 })
   expect(await dataOf(topics.events(`${name}-events`, { types }).read('a'))).toEqual([1])
-  expect(await workflows.saga(name, (workflow, n: number) => workflow.step('s', () => n)).run(2)).toBe(2)
+  expect(await workflows.open(name, (workflow, n: number) => workflow.step('s', () => n)).run(2)).toBe(2)
   const ran: unknown[] = []
   queues.open(name).process(({ data }) => void ran.push(data))
   for (const n of [1, 2, 3]) await queues.open(name).add(n)
@@ -58,7 +58,7 @@ async function fill(url: string, name: string, { open } = current): Promise<void
   await althing.raw.txn({ then: [{ op: 'put', key: name, value: new Uint8Array(1), lease }] })
   for (const each of [name, 'both']) {
     await althing.queues.open(each).add(name)
-    await althing.topics.topic(each).publish(name)
+    await althing.topics.open(each).publish(name)
   }
 }
 
@@ -116,8 +116,8 @@ describe.skipIf(postgresUnavailable() !== undefined)("PostgreSQL's schema", () =
       for (const name of ['laptop', 'both']) queues.open(name).process(({ data }) => void ran.push(data))
       await queues.open('both').add('new')
       await expect.poll(() => ran).toEqual(['production', 'new'])
-      await topics.topic('both').publish('new')
-      expect(await dataOf(topics.topic('both').read({ until: 'end' }))).toEqual(['production', 'new'])
+      await topics.open('both').publish('new')
+      expect(await dataOf(topics.open('both').read({ until: 'end' }))).toEqual(['production', 'new'])
       expect(schemaOf(await migrated(laptop))).toBe(fresh)
     },
   )
@@ -174,9 +174,9 @@ describe.skipIf(postgresUnavailable() !== undefined)("PostgreSQL's schema", () =
 
   test('keeps the seal of a log through an upgrade, until it is lifted', async (context) => {
     const { topics } = await connect('sealed', await importOf(release04, context))
-    await topics.topic('t').publish(1)
+    await topics.open('t').publish(1)
     await server.query(sealing('"sealed"', 'log', 'topics moved'))
-    expect(await dataOf((await connect('sealed')).topics.topic('t').read({ until: 'end' }))).toEqual([1])
+    expect(await dataOf((await connect('sealed')).topics.open('t').read({ until: 'end' }))).toEqual([1])
     const readBeyond = () => server.query(`select from sealed.log_read('t', 0, 99, 1)`)
     await expect(readBeyond()).rejects.toThrow('topics moved')
     await server.query(sealing('"sealed"', 'log', undefined))

@@ -79,7 +79,7 @@ describe.skipIf(isAbsent)('serverless clients behind a transaction pooler', () =
     const [logged, wakes] = [[] as string[], [] as number[]]
     const { world, skip } = skippingWorld(logged)
     const serverless = { wake: (atMs: number) => wakes.push(atMs) }
-    const althing = await open(url, { compatibility: '0.7', world, serverless, timeout: '1m' })
+    const althing = await open(url, { world, serverless, timeout: '1m' })
     onTestFinished(() => althing.close())
     return { althing, logged, wakes, skip }
   }

@@ -116,11 +116,11 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
     const write = (round: number) =>
       Promise.all(
         writers.flatMap(({ topics }, i) => [
-          topics.topic('t').publish(round),
+          topics.open('t').publish(round),
           topics.events('e', { types }).append(`s${i}`, paid(round), { expectedVersion: round }),
         ]),
       )
-    const messages = ({ topics }: current.Althing) => dataOf(topics.topic('t').read({ until: 'end' }))
+    const messages = ({ topics }: current.Althing) => dataOf(topics.open('t').read({ until: 'end' }))
     const read = () =>
       Promise.all([messages(reader), dataOf(reader.topics.events('e', { types }).read('s0'))])
     const oldLog = await old.raw.openLog!()
@@ -205,7 +205,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
           raw.grantLease({ ttlMs: 60_000 }).then(({ lease }) => raw.keepLeaseAlive(lease)),
           raw.range({ key: 'a', end: 'z' }),
           raw.txn({ then: [{ op: 'delete', key: 'x', end: 'y' }] }),
-          topics.topic('t').publish(n),
+          topics.open('t').publish(n),
           topics.events('e', { types }).append(`s${id}`, paid(n), { expectedVersion: n }),
           queues.open('q').add(n),
         ])
@@ -216,7 +216,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
     const lastTrigger = `from pg_trigger where tgname = 'events_are_marked' and tgrelid = 'busy.log_partitions'::regclass`
     while ((await numberOf(`select count(*) ${lastTrigger}`)) === 0) {
       const next = await connect('busy')
-      await all(next.topics.topic('t').read({ until: 'end' }))
+      await all(next.topics.open('t').read({ until: 'end' }))
       await next.close()
     }
     const althing = await connect('busy')
@@ -227,7 +227,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
     isOver = true
     await Promise.all(working)
     expect(await althing.store.get('count')).toMatchObject({ value: rounds })
-    expect(await all(althing.topics.topic('t').read({ until: 'end' }))).toHaveLength(rounds)
+    expect(await all(althing.topics.open('t').read({ until: 'end' }))).toHaveLength(rounds)
   })
 
   test('a schema that a dump has locked opens as it is, and is updated by the next client', async ({
@@ -249,7 +249,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
 
   test('a published schema gets new tables only from migratePostgres', async ({ skip }) => {
     const use = ({ queues, topics }: current.Althing) =>
-      Promise.all([queues.open('q').add(1), topics.topic('t').publish(1)])
+      Promise.all([queues.open('q').add(1), topics.open('t').publish(1)])
     const columns = () =>
       numberOf(`select count(*) from information_schema.columns where table_schema = 'published'`)
     await use(await connect('published', await importOf03({ skip })))
@@ -273,7 +273,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
         store.put('a', 1),
         store.get('a'),
         queues.open('q').add(1),
-        topics.topic('t').publish(1),
+        topics.open('t').publish(1),
       ])
       await topics.events('e', { types }).append('a', paid(1), { expectedVersion: version++ })
     }
@@ -314,7 +314,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
     const buffersOf = async (calls: number) => {
       await server.query('select pg_stat_statements_reset()')
       for (let i = 0; i < calls; i++)
-        await Promise.all([store.put(`k${count++}`, 1), store.get('k0'), topics.topic('t').publish(i)])
+        await Promise.all([store.put(`k${count++}`, 1), store.get('k0'), topics.open('t').publish(i)])
       const sum = 'select sum(shared_blks_hit + shared_blks_read) from pg_stat_statements'
       return await Promise.all(
         ['late_puts', 'flushed_gets', 'log_late_append'].map((name) =>

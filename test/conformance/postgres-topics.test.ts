@@ -61,16 +61,16 @@ async function newDatabase(name: string): Promise<string> {
 }
 
 async function fill({ topics, files }: Althing): Promise<void> {
-  await topics.topic('t').publishMany(upTo(5).map((data) => ({ data })))
-  await topics.topic('t').trim({ offsets: { 0: 2 } })
-  await topics.topic('t').resetOffsets('g', { to: { offsets: { 0: 4 } } })
+  await topics.open('t').publishMany(upTo(5).map((data) => ({ data })))
+  await topics.open('t').trim({ offsets: { 0: 2 } })
+  await topics.open('t').resetOffsets('g', { to: { offsets: { 0: 4 } } })
   for (const n of upTo(20)) await topics.events('e', { types }).append('a', paid(n), { expectedVersion: n })
   await files.write('/f', 'x'.repeat(600_000))
 }
 
 async function expectFilled({ topics, files }: Althing): Promise<void> {
-  expect(await dataOf(topics.topic('t').read({ until: 'end' }))).toEqual([2, 3, 4])
-  await using consumer = topics.topic('t').consume('g')
+  expect(await dataOf(topics.open('t').read({ until: 'end' }))).toEqual([2, 3, 4])
+  await using consumer = topics.open('t').consume('g')
   expect((await consumer[Symbol.asyncIterator]().next()).value).toMatchObject({ data: 4, offset: 4 })
   await topics.events('e', { types }).append('a', paid(20), { expectedVersion: 20 })
   expect(await dataOf(topics.events('e', { types }).read('a'))).toEqual(upTo(21))
@@ -84,7 +84,7 @@ describe.skipIf(postgresUnavailable())('topics and files on PostgreSQL', () => {
   test.each(['read committed', 'repeatable read', 'serializable'])(
     'an open %s transaction blocks no producer, and no reader skips it',
     async (level) => {
-      const topic = (await openStore()).topics.topic('t')
+      const topic = (await openStore()).topics.open('t')
       const [slow, failed] = [await begin(level), await begin(level)]
       expect(await topic.publish('slow', { transaction: slow })).toEqual({ partition: 0, offset: undefined })
       await topic.publishMany([{ data: 'never' }], { transaction: failed })
@@ -103,7 +103,7 @@ describe.skipIf(postgresUnavailable())('topics and files on PostgreSQL', () => {
   )
 
   test('a locked partition holds up neither another partition nor its own readers', async () => {
-    const topic = (await openStore()).topics.topic('t', { partitions: 2 })
+    const topic = (await openStore()).topics.open('t', { partitions: 2 })
     await topic.publish(0, { partition: 0 })
     await (await begin()).query(
       `select from s${schemas}.log_partitions, s${schemas}.meta where number = 0 for update`,
@@ -121,7 +121,7 @@ describe.skipIf(postgresUnavailable())('topics and files on PostgreSQL', () => {
     await place('7')
     await expect(place('7')).rejects.toMatchObject({ code: 'conflict', details: { actual: 1 } })
     expect(await server.query('table orders')).toEqual([{ id: '7' }])
-    expect(await dataOf(althing.topics.topic('placed').read({ until: 'end' }))).toEqual(['7'])
+    expect(await dataOf(althing.topics.open('placed').read({ until: 'end' }))).toEqual(['7'])
   })
 
   test('events in a transaction count at its commit, which fails if another writer was first', async () => {
@@ -208,10 +208,10 @@ describe.skipIf(postgresUnavailable())('topics and files on PostgreSQL', () => {
       const queue = queues.open('q', { type: messageType('order', {}), maxJobs: 10 })
       const transaction = await begin(undefined, bouncer.url)
       await queue.add(version, { transaction })
-      await topics.topic('e').publish(version, { transaction })
+      await topics.open('e').publish(version, { transaction })
       expect(await topics.events('e', { types }).execute('a', listing, paid, { transaction })).toBe(version)
       await transaction.query('commit')
-      expect(await dataOf(topics.topic('e').read({ until: 'end' }))).toHaveLength(2 * version)
+      expect(await dataOf(topics.open('e').read({ until: 'end' }))).toHaveLength(2 * version)
       await expect.poll(() => countOf(`keys where key like '/althing/message-types/%'`)).toBe(2)
     }
   })
@@ -224,7 +224,7 @@ describe.skipIf(postgresUnavailable())('topics and files on PostgreSQL', () => {
       const { topics } = await openStore(bouncer.url)
       const [first, second] = [await begin(undefined, bouncer.url), await begin(undefined, bouncer.url)]
       const publish = async (transaction: pg.Client, names: string) => {
-        for (const name of names) await topics.topic(name).publish(names, { transaction })
+        for (const name of names) await topics.open(name).publish(names, { transaction })
       }
       await publish(first, 'x')
       const waiting = publish(second, 'yx')
@@ -233,7 +233,7 @@ describe.skipIf(postgresUnavailable())('topics and files on PostgreSQL', () => {
       await first.query('rollback')
       await waiting
       await second.query('commit')
-      expect(await dataOf(topics.topic('x').read({ until: 'end' }))).toEqual(['yx'])
+      expect(await dataOf(topics.open('x').read({ until: 'end' }))).toEqual(['yx'])
     },
   )
 
@@ -245,7 +245,7 @@ describe.skipIf(postgresUnavailable())('topics and files on PostgreSQL', () => {
         events.append('a', paid('é\0'.repeat(n * 20)), { id: `id${n}`, expectedVersion })
       for (const n of upTo(110)) await append(n)
       expect([await append(50), await append(50, 110)]).toEqual([51, 51])
-      const messages = await all(topics.topic<object>('e').read({ until: 'end' }))
+      const messages = await all(topics.open<object>('e').read({ until: 'end' }))
       const head = await store.get('/althing/topics/e/events/heads/a')
       return {
         writes: head?.version,
@@ -264,7 +264,7 @@ describe.skipIf(postgresUnavailable())('topics and files on PostgreSQL', () => {
     const results = await Promise.allSettled(upTo(60).map(append))
     expect(results.filter(({ status }) => status === 'fulfilled')).toHaveLength(30)
     expect((await Promise.all(upTo(30).map((n) => dataOf(events.read(`s${n}`))))).flat()).toEqual(upTo(30))
-    expect(await dataOf(topics.topic('e').read({ until: 'end' }))).toHaveLength(31)
+    expect(await dataOf(topics.open('e').read({ until: 'end' }))).toHaveLength(31)
   })
 
   test('events follow staged messages, notify readers, and use no revision if refused', async () => {
@@ -275,12 +275,12 @@ describe.skipIf(postgresUnavailable())('topics and files on PostgreSQL', () => {
     const { revision } = await raw.range({ key: 'a' })
     const transaction = await begin()
     const heard = once(transaction, 'notification')
-    await topics.topic('e').publish(0, { key: 'staged', transaction })
+    await topics.open('e').publish(0, { key: 'staged', transaction })
     await transaction.query(`listen "althing_s${schemas}:log"; commit`)
     await Promise.allSettled(['b', 'a', 'c'].map(append))
     expect(await heard).toMatchObject([{ payload: 'e:0' }])
     expect(await raw.range({ key: 'a' })).toMatchObject({ revision: revision + 2 })
-    const messages = await all(topics.topic('e').read({ until: 'end' }))
+    const messages = await all(topics.open('e').read({ until: 'end' }))
     expect(messages.map(({ key }) => key)).toEqual(['a', 'staged', 'b', 'c'])
     expect(await server.query(`select bytes from s${schemas}.log_partitions`)).toEqual(
       await server.query(`select sum(length(data)) as bytes from s${schemas}.log_batches`),
@@ -330,19 +330,19 @@ describe.skipIf(postgresUnavailable())('topics and files on PostgreSQL', () => {
     const { topics } = await openStore()
     const url = await newDatabase('other')
     const invalid = { code: 'invalid-argument' }
-    const publish = (transaction: pg.Client | pg.Pool) => topics.topic('t').publish(1, { transaction })
+    const publish = (transaction: pg.Client | pg.Pool) => topics.open('t').publish(1, { transaction })
     await expect(publish(new pg.Pool({ connectionString: url }))).rejects.toMatchObject(invalid)
     await expect(publish(await begin(undefined, url))).rejects.toMatchObject(invalid)
-    await (await openStore(url, schemas)).topics.topic('t').describe()
+    await (await openStore(url, schemas)).topics.open('t').describe()
     await expect(publish(await begin(undefined, url))).rejects.toMatchObject(invalid)
     const transaction = await begin('serializable')
     await expect(
       topics.events('e', { types }).append('a', paid(1), { expectedVersion: 0, transaction }),
     ).rejects.toThrow('read committed')
-    await (await openStore(server.url, schemas)).topics.topic('t').remove()
+    await (await openStore(server.url, schemas)).topics.open('t').remove()
     await expect(publish(await begin())).rejects.toMatchObject({ code: 'not-found' })
     await using memory = await open('memory:')
-    await expect(memory.topics.topic('t').publish(1, { transaction })).rejects.toMatchObject({
+    await expect(memory.topics.open('t').publish(1, { transaction })).rejects.toMatchObject({
       code: 'missing-guarantee',
     })
   })
@@ -359,7 +359,7 @@ grant select, insert, update, delete on all tables in schema ${schema} to app`)
       outcome: 'none',
       message: expect.stringContaining('migratePostgres'),
     }
-    await expect(app.topics.topic('t').publish(1)).rejects.toMatchObject(refused)
+    await expect(app.topics.open('t').publish(1)).rejects.toMatchObject(refused)
     await expect(app.files.write('/f', 'x')).rejects.toMatchObject(refused)
     await migratePostgres(world, { url: server.url, schema })
     await fill(app)
@@ -370,11 +370,11 @@ grant select, insert, update, delete on all tables in schema ${schema} to app`)
     const bouncer = await PgBouncer.start(server, 'pool_mode = transaction')
     onTestFinished(() => bouncer.stop())
     const althing = await openStore(bouncer.url)
-    const reader = althing.topics.topic('late').read()[Symbol.asyncIterator]()
+    const reader = althing.topics.open('late').read()[Symbol.asyncIterator]()
     const next = reader.next()
     await fill(althing)
     await expectFilled(althing)
-    await (await openStore(bouncer.url, schemas)).topics.topic('late').publish(1)
+    await (await openStore(bouncer.url, schemas)).topics.open('late').publish(1)
     expect((await next).value).toMatchObject({ data: 1 })
     await reader.return?.()
   })
@@ -431,10 +431,10 @@ grant select, insert, update, delete on all tables in schema ${schema} to app`)
 
   test('removed topics, replaced blobs and refused writes leave no rows, and damage is detected', async () => {
     const { topics, raw } = await openStore()
-    await topics.topic('t').publishMany(upTo(20).map(() => ({ data: 'x'.repeat(900_000) })))
-    await topics.topic('t').trim({ offsets: { 0: 10 } })
+    await topics.open('t').publishMany(upTo(20).map(() => ({ data: 'x'.repeat(900_000) })))
+    await topics.open('t').trim({ offsets: { 0: 10 } })
     expect(await countOf('log_batches')).toBe(10)
-    await topics.topic('t').remove()
+    await topics.open('t').remove()
     const blobs = (await raw.openBlobs?.()) as Blobs
     await blobs.put('a', randomBytes(17_000_000))
     await expect(blobs.put('a', randomBytes(600_000), { ifAbsent: true })).rejects.toThrow('already')

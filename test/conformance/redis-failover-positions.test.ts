@@ -8,7 +8,7 @@ test.skipIf(redisUnavailable() !== undefined)(
   async ({ onTestFinished }) => {
     const redis = await redisPart(onTestFinished)
     await using althing = await open('memory:', { log: redis.url, timeout: '1m' })
-    const orders = althing.topics.topic<string>('orders')
+    const orders = althing.topics.open<string>('orders')
     const reader = orders.read()[Symbol.asyncIterator]()
     await orders.publish('kept')
     const failOver = await redis.prepare('failover')
@@ -16,7 +16,7 @@ test.skipIf(redisUnavailable() !== undefined)(
     for (const data of ['kept', 'lost']) expect((await reader.next()).value).toMatchObject({ data })
     await failOver()
     await using producer = await open('memory:', { log: redis.url, timeout: '1m' })
-    await producer.topics.topic('orders').publishMany([{ data: 'first' }, { data: 'second' }])
+    await producer.topics.open('orders').publishMany([{ data: 'first' }, { data: 'second' }])
     await expect(reader.next()).rejects.toMatchObject({ code: 'future-revision' })
   },
 )
@@ -27,7 +27,7 @@ test.skipIf(redisUnavailable() !== undefined)(
     const [store, log] = await Promise.all([redisPart(onTestFinished), RedisServer.start()])
     onTestFinished(() => log.stop())
     await using althing = await open(store.url, { log: log.url, timeout: '1m' })
-    const orders = althing.topics.topic<string>('orders')
+    const orders = althing.topics.open<string>('orders')
     await orders.publishMany(['kept', 'lost', 'next'].map((data) => ({ data })))
     const consumer = orders.consume('billing', { commit: 'manual', ttl: '5m' })
     const messages = consumer[Symbol.asyncIterator]()

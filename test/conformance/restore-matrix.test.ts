@@ -60,7 +60,7 @@ function kafkaPart(name: string, isClone: boolean, undo: Undo): Part {
   const drop = async (): Promise<void> => {
     await using admin = await open('memory:', { log: kafka.url, timeout: '1m' })
     for (const topic of ['payments', 'events', 'in', 'out'])
-      await admin.topics.topic(`${name}-${topic}`).remove()
+      await admin.topics.open(`${name}-${topic}`).remove()
   }
   return {
     url: kafka.url,

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
-import { postgres, type Saga, type SqlTransaction } from '../../src/blocks/transactions/index.ts'
+import { postgres, type WorkflowContext, type SqlTransaction } from '../../src/blocks/transactions/index.ts'
 import { opened } from '../../src/blocks/transactions/sql/sql-cases.test-support.ts'
 import { createDeferred } from '../../src/core/base/deferred.ts'
 import { openDumpSource } from '../../src/engines/postgres/dump-source.ts'
@@ -53,7 +53,7 @@ describe.skipIf(isAbsent)('our tables', () => {
   test('by default, they are on the search_path, and come back after a reset', async () => {
     const { pool, transactions, reset, count, commit } = await scene()
     const database = postgres(pool)
-    const saga = transactions.saga('pay', (saga) =>
+    const saga = transactions.open('pay', (saga) =>
       saga.transaction('book', database, nothing, { attempts: 1 }),
     )
     const [inbox, outbox] = [await transactions.inbox(database), await transactions.outbox('shop', database)]
@@ -159,9 +159,9 @@ describe.skipIf(isAbsent)('our tables', () => {
   test("erasing a workflow deletes the results of its own and its children's steps", async () => {
     const { pool, transactions } = await scene()
     const database = postgres(pool)
-    const book = (saga: Saga, who: string) => saga.transaction('book', database, () => who)
-    const child = transactions.saga('child', book)
-    const pay = transactions.saga('pay', async (saga) => saga.child('more', child, await book(saga, saga.id)))
+    const book = (saga: WorkflowContext, who: string) => saga.transaction('book', database, () => who)
+    const child = transactions.open('child', book)
+    const pay = transactions.open('pay', async (saga) => saga.child('more', child, await book(saga, saga.id)))
     for (const id of ['ada', 'bob']) await pay.run(null, { id })
     await expect(pay.erase('ada')).rejects.toThrow('SQL step "book"')
     await expect(pay.erase('ada', { databases: database as never })).rejects.toThrow('a list')
@@ -174,7 +174,7 @@ describe.skipIf(isAbsent)('our tables', () => {
     const { pool, althing, transactions, count } = await scene()
     const value = Buffer.from(readText('test/compatibility/testdata/sql-step.json'))
     await althing.raw.txn({ then: [{ op: 'put', key: '/althing/transactions/ended/pay/1', value }] })
-    await transactions.saga('pay').erase('1', { databases: [postgres(pool)] })
+    await transactions.open('pay').erase('1', { databases: [postgres(pool)] })
     expect(await count('althing_steps')).toBe(1)
   })
 
@@ -201,7 +201,7 @@ describe.skipIf(isAbsent)('our tables', () => {
     const old = (await openPrevious(url)).transactions
     for (const [i, each] of [old, transactions].entries())
       await each
-        .saga(`pay${i}`, (saga) => saga.transaction('book', postgres(pool, { schema }), nothing))
+        .open(`pay${i}`, (saga) => saga.transaction('book', postgres(pool, { schema }), nothing))
         .run(null)
     expect(await count('althing.althing_steps')).toBe(2)
     const outbox = await old.outbox('shop', postgres(pool))
@@ -226,20 +226,20 @@ describe.skipIf(isAbsent)('our tables', () => {
 })
 
 describe.skipIf(isAbsent)('a signal in a transaction', () => {
-  const paid = (saga: Saga) => saga.waitFor('paid')
+  const paid = (saga: WorkflowContext) => saga.waitFor('paid')
 
   test('has the outcomes of any other', async () => {
     const { transactions, commit } = await scene()
-    const order = transactions.saga('order')
+    const order = transactions.open('order')
     const send = (key: string) =>
       commit((transaction) => order.sendSignal('1', 'paid', key, { key, transaction }))
     await expect(send('a')).rejects.toMatchObject({ code: 'not-found' })
     await commit((transaction) => order.start(null, { id: '1', transaction }))
     await expect(order.status('other')).rejects.toThrow()
     expect([await send('a'), await send('a')]).toEqual(['accepted', 'duplicate'])
-    expect(await transactions.saga('order', paid).result('1')).toBe('a')
+    expect(await transactions.open('order', paid).result('1')).toBe('a')
     expect([await send('a'), await send('b')]).toEqual(['duplicate', 'ended'])
-    const elsewhere = (await opened()).workflows.saga('order', paid)
+    const elsewhere = (await opened()).workflows.open('order', paid)
     await elsewhere.start(null, { id: '1' })
     await commit(async (transaction) => {
       await expect(elsewhere.sendSignal('1', 'paid', 1, { transaction })).rejects.toThrow('on PostgreSQL')
@@ -273,7 +273,7 @@ describe.skipIf(isAbsent)('a signal in a transaction', () => {
     onTestFinished(() => bare.end())
     await other.althing.queues.open('mail').add(1)
     using _ = vi.spyOn(process, 'emitWarning').mockImplementation(nothing)
-    const order = transactions.saga('order', paid)
+    const order = transactions.open('order', paid)
     for (const [source, begin, first] of [
       [pool, 'begin isolation level repeatable read; select', 'outside'],
       [pool, 'begin', 'outside'],
@@ -295,7 +295,7 @@ describe.skipIf(isAbsent)('a signal in a transaction', () => {
 
   test('is delivered from its stored form', async () => {
     const { althing, transactions } = await scene()
-    const order = transactions.saga('order', paid)
+    const order = transactions.open('order', paid)
     await order.start(null, { id: '1' })
     for (const name of ['outdated-signal', 'staged-signal'])
       await althing.queues
@@ -306,7 +306,7 @@ describe.skipIf(isAbsent)('a signal in a transaction', () => {
 
   test('follows a restart, but does not reach a later workflow with its id', async () => {
     const { transactions, commit } = await scene()
-    const order = transactions.saga('order')
+    const order = transactions.open('order')
     const send = (id: string, value: string) =>
       commit((transaction) => order.signal(id, 'paid', value, { transaction }))
     for (const id of '12') {
@@ -318,7 +318,7 @@ describe.skipIf(isAbsent)('a signal in a transaction', () => {
     await order.erase('2')
     await order.start(null, { id: '2' })
     await send('2', 'new')
-    transactions.saga('order', paid)
+    transactions.open('order', paid)
     expect([await order.result('1'), await order.result('2')]).toEqual(['old', 'new'])
   })
 
@@ -329,7 +329,7 @@ describe.skipIf(isAbsent)('a signal in a transaction', () => {
       begun.resolve()
       return received.promise
     }
-    const order = transactions.saga('order', (saga) =>
+    const order = transactions.open('order', (saga) =>
       Promise.all([saga.step('slow', slow), paid(saga).then(received.resolve)]),
     )
     await order.start(null, { id: '1' })
@@ -341,29 +341,29 @@ describe.skipIf(isAbsent)('a signal in a transaction', () => {
   test('comes before a timeout that passes while no worker runs', { tags: 'long' }, async () => {
     const { althing, transactions, commit } = await scene()
     const closed = createDeferred<Promise<void>[]>()
-    const body = (saga: Saga) => {
+    const body = (saga: WorkflowContext) => {
       const wait = saga.waitFor('paid', { timeout: '5s' })
       closed.resolve([order.close()])
       return wait
     }
-    const order = transactions.saga('order', body)
+    const order = transactions.open('order', body)
     const result = order.run(null, { id: '1' })
     await Promise.all(await closed.promise)
     await commit((transaction) => order.signal('1', 'paid', 30, { transaction }))
     const dueMs = Date.now() + 5_000
     await expect.poll(() => althing.world.clock.wallMs()).toBeGreaterThan(dueMs)
-    transactions.saga('order', body, { concurrency: 1 })
+    transactions.open('order', body, { concurrency: 1 })
     expect(await result).toBe(30)
   })
 
   test('is left to a newer worker by one of version 0.3', { tags: 'long' }, async () => {
     const { url, transactions, commit } = await scene()
-    const old = (await openPrevious(url)).workflows.saga('order', paid)
+    const old = (await openPrevious(url)).workflows.open('order', paid)
     for (const id of '12') await old.start(null, { id })
-    await commit((transaction) => transactions.saga('order').signal('1', 'paid', 30, { transaction }))
+    await commit((transaction) => transactions.open('order').signal('1', 'paid', 30, { transaction }))
     await old.signal('2', 'paid', 20)
     expect(await old.result('2')).toBe(20)
-    expect(await transactions.saga('order', paid).result('1')).toBe(30)
+    expect(await transactions.open('order', paid).result('1')).toBe(30)
   })
 })
 

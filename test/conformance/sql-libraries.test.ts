@@ -124,7 +124,7 @@ describe.skipIf(isAbsent)('on a pg pool', () => {
     'a transaction of %s inside a step ends with the step',
     async (_, nest) => {
       const { pool, add, balance } = await tenantOn(server)
-      const pay = (await opened()).transactions.saga('pay', (saga, fails: boolean) =>
+      const pay = (await opened()).transactions.open('pay', (saga, fails: boolean) =>
         saga.transaction('book', postgres(pool), async (connection) => {
           const db = connection as pg.PoolClient
           await nest(db, () => db.query(add))
@@ -163,7 +163,7 @@ describe.skipIf(isAbsent)('on the PostgreSQL engine', () => {
     const db = new Kysely<{ account: { balance: number } }>({ dialect: new PostgresDialect({ pool }) })
     const add = (on: typeof db) =>
       on.withSchema(name).updateTable('account').set({ balance: sql`balance + 1` }).execute()
-    const pay = althing.workflows.saga(name, (saga) => saga.transaction('add', postgres(db), add))
+    const pay = althing.workflows.open(name, (saga) => saga.transaction('add', postgres(db), add))
     expect(await pay.run(null)).toEqual([{ numUpdatedRows: 1n }])
     const queue = althing.queues.open(name)
     queue.process(() => add(db))
@@ -174,7 +174,7 @@ describe.skipIf(isAbsent)('on the PostgreSQL engine', () => {
   test('a workflow started in a transaction exists from the commit on, without a worker', async () => {
     const { name, pool } = await tenantOn(server)
     await using althing = await open(server.url, { timeout: '1m' })
-    const order = althing.workflows.saga(name)
+    const order = althing.workflows.open(name)
     const large = 'x'.repeat(200_000)
     await postgres(pool).transaction(async (transaction) => {
       for (const id of ['a', 'b', 'c']) await order.start(id, { id, transaction })
@@ -184,7 +184,7 @@ describe.skipIf(isAbsent)('on the PostgreSQL engine', () => {
       await expect(order.start(large.repeat(10), { transaction })).rejects.toMatchObject({
         code: 'too-large',
       })
-      await expect((await opened()).workflows.saga(name).start(0, { transaction })).rejects.toThrow(
+      await expect((await opened()).workflows.open(name).start(0, { transaction })).rejects.toThrow(
         'on PostgreSQL',
       )
     })
@@ -194,7 +194,7 @@ describe.skipIf(isAbsent)('on the PostgreSQL engine', () => {
     for (const { state } of await Promise.all([order.status('d'), order.status('d')]))
       expect(state).toBe('running')
     await order.signal('d', 'go')
-    althing.workflows.saga(name, (saga, input) => saga.waitFor('go').then(() => input))
+    althing.workflows.open(name, (saga, input) => saga.waitFor('go').then(() => input))
     expect(await Promise.all(['a', 'b', 'd'].map((id) => order.result(id)))).toEqual(['a', 'b', large])
     await expect(order.result('c')).rejects.toThrow('cancelled')
   })

@@ -28,7 +28,7 @@ async function body(workflow: WorkflowContext): Promise<void> {
 test.for(['memory', 'postgres'])('each run has one state everywhere, on %s', async (engine, { skip }) => {
   if (engine === 'postgres' && isAbsent) skip()
   const url = engine === 'memory' ? 'memory:' : server.url
-  await using althing = await open(url, { compatibility: '0.7', timeout: '1m', logger: { log() {} } })
+  await using althing = await open(url, { timeout: '1m', logger: { log() {} } })
   const trips = althing.workflows.open('trip', body, { perKey: { concurrency: 1 } })
   for (const id of ['running', ...workflowStates]) {
     const key = id === 'running' || id === 'queued' ? 'one' : undefined

@@ -37,7 +37,7 @@ const isolated = new Set([
   'src/blocks/telemetry/tracing/head-sampler.test.ts',
   'src/blocks/telemetry/tracing/open-telemetry.test.ts',
   'src/blocks/resilience/policy.test.ts',
-  'src/testing/sagas/determinism.test.ts',
+  'src/testing/workflows/determinism.test.ts',
   'test/chat-model/chat-model.test.ts',
   'test/fuzz.test.ts',
   'test/seams/failure-rule.test.ts',

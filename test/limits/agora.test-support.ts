@@ -39,7 +39,7 @@ function send(url: string, body?: object | string, fields = {}): Promise<string>
 const worker =
   (services?: readonly []): Fixture<string> =>
   async (use) => {
-    await using althing = await open('memory:', { compatibility: '0.7', accept: ['durable'] })
+    await using althing = await open('memory:', { accept: ['durable'] })
     const online = () => ({ agents: 0, handles: [], readers: 0 })
     const server = await WorkerServer.start({
       althing,

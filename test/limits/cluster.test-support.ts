@@ -120,7 +120,7 @@ const nodes = table(simulated, [
     refused('conflict', 'the limit is 1000'),
     async ({ topics }, n) => {
       for (let left = n; left > 0; left -= 100)
-        await topics.topic(`t${left}`, { partitions: Math.min(100, left) }).publish(1)
+        await topics.open(`t${left}`, { partitions: Math.min(100, left) }).publish(1)
     },
   ),
   limit('id of a Paxos founder', { max: 999_999 }, invalid('ids up to'), ({ world }, id) =>

@@ -1,5 +1,5 @@
 import type { Althing } from 'althing'
-import type { Saga, SqlDatabase } from 'althing/transactions'
+import type { WorkflowContext, SqlDatabase } from 'althing/transactions'
 import { expect } from 'vitest'
 import { fileSplits } from '../../src/blocks/compute/map-reduce/job-input.ts'
 import { AlthingError } from '../../src/core/contracts/errors.ts'
@@ -126,9 +126,9 @@ const actorKinds = table(simulated, [
 const runSaga = async (
   { transactions, world }: Althing,
   count: number,
-  each: (saga: Saga, name: string) => Promise<unknown>,
+  each: (saga: WorkflowContext, name: string) => Promise<unknown>,
 ) => {
-  const flow = transactions.saga('a', async (saga) => void (await atOnce(count, (i) => each(saga, `n${i}`))))
+  const flow = transactions.open('a', async (saga) => void (await atOnce(count, (i) => each(saga, `n${i}`))))
   const { id } = await flow.start(null)
   for (;;) {
     const [{ endMs, parked } = {}] = (await transactions.search()).transactions
@@ -162,7 +162,7 @@ const transactions = table(simulated, [
     "bytes of a saga's input",
     { max: 16 * MiB, isCostly: true },
     tooLarge('at most 16777216'),
-    ({ transactions }, n) => transactions.saga('a').start(json(n)),
+    ({ transactions }, n) => transactions.open('a').start(json(n)),
   ),
   limit(
     "bytes of a step's result",
@@ -186,7 +186,7 @@ const transactions = table(simulated, [
     'signals that a saga has not taken',
     { max: 1_000, isCostly: true },
     refused('overloaded', '1000 unread signals'),
-    ({ transactions }, n) => inTurn(n, () => transactions.saga('a').signalWithStart('one', 'item', 1)),
+    ({ transactions }, n) => inTurn(n, () => transactions.open('a').signalWithStart('one', 'item', 1)),
   ),
   limit(
     'starts of an interrupted step',
@@ -202,11 +202,11 @@ const transactions = table(simulated, [
             })
             return never()
           }
-          clientIn(world).transactions.saga('a', (saga) => saga.step('a', async () => (i < n ? die() : 1)))
+          clientIn(world).transactions.open('a', (saga) => saga.step('a', async () => (i < n ? die() : 1)))
         })
       }
       startWorker(1)
-      return transactions.saga('a').run(null)
+      return transactions.open('a').run(null)
     },
   ),
   limit(

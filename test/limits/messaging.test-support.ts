@@ -75,19 +75,19 @@ const frameBytes = 24
 
 const topics = table(simulated, [
   limit('partitions of a topic', { max: 100 }, invalid('partitions'), ({ topics }, n) =>
-    topics.topic('a', { partitions: n }),
+    topics.open('a', { partitions: n }),
   ),
   limit('partitions of a topic', { min: 1 }, invalid('partitions'), ({ topics }, n) =>
-    topics.topic('a', { partitions: n }),
+    topics.open('a', { partitions: n }),
   ),
   limit("bytes of a topic's message", { max: 1_000_000 }, tooLarge('1000000'), ({ topics }, n) =>
-    topics.topic('a', { codec: bytesCodec }).publish(bytes(n - frameBytes)),
+    topics.open('a', { codec: bytesCodec }).publish(bytes(n - frameBytes)),
   ),
   limit('keys that a transaction reads', { max: 125 }, tooLarge('125'), ({ topics }, n) =>
     topics.transaction((tx) => atOnce(n, (i) => tx.get(`${i}`))),
   ),
   limit('bytes that a transaction publishes', { max: 16 * MiB }, tooLarge('16777216'), ({ topics }, n) => {
-    const topic = topics.topic('a', { codec: bytesCodec })
+    const topic = topics.open('a', { codec: bytesCodec })
     return topics.transaction((tx) => {
       for (let i = 0; i < 32; i++) tx.publish(topic, bytes(Math.floor((n + i) / 32) - frameBytes))
     })

@@ -101,7 +101,7 @@ const embedded = table(simulated, [
     async ({ world }, n) => {
       const { topics } = new Althing(await openLocalStore({ world }), world)
       for (let left = n; left > 0; left -= 100)
-        await topics.topic(`t${left}`, { partitions: Math.min(100, left) }).publish(1)
+        await topics.open(`t${left}`, { partitions: Math.min(100, left) }).publish(1)
     },
   ),
 ])

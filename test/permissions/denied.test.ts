@@ -76,17 +76,17 @@ const uses: Record<Exclude<BlockName, 'shards'>, Use> & Record<string, Use> = {
     socket.dispatchEvent(new MessageEvent('message', { data: '{"type":"open","version":1,"received":0}' }))
   },
   streams: ({ streams, topics }) =>
-    streams.run('a', (flow) => flow.from(topics.topic('a')).to(topics.topic('b'))),
+    streams.run('a', (flow) => flow.from(topics.open('a')).to(topics.open('b'))),
   topics: async ({ topics }, other) => {
-    await other.topics.topic('a').publish(1)
-    await drain(topics.topic('a').consume('b'))
+    await other.topics.open('a').publish(1)
+    await drain(topics.open('a').consume('b'))
   },
   'a change feed': ({ topics }) => topics.feed('a', { prefix: 'a/' }),
   'a sink': async ({ topics }, other) => {
-    await other.topics.topic('a').publish(1, { key: 'b' })
+    await other.topics.open('a').publish(1, { key: 'b' })
     topics.sink('a', { prefix: 'a/' })
   },
-  transactions: ({ transactions }) => transactions.saga('a', async () => 1),
+  transactions: ({ transactions }) => transactions.open('a', async () => 1),
   'an idempotency key': ({ transactions }) => transactions.once('a', { key: 'a' }, () => 1),
   tree: ({ tree }) => tree.create('/a'),
 }

@@ -169,14 +169,14 @@ describe('a backup', () => {
 /** Two messages, of which the group `billing` has read one. */
 async function publishOrders(url: string): Promise<void> {
   await using althing = await open(url, { timeout: '1m' })
-  const orders = althing.topics.topic('orders')
+  const orders = althing.topics.open('orders')
   await orders.publishMany([{ data: 'read' }, { data: 'unread' }])
   await orders.resetOffsets('billing', { to: { offsets: { 0: 1 } } })
 }
 
 async function nextOrder(url: string): Promise<unknown> {
   await using althing = await open(url, { timeout: '1m' })
-  for await (const message of althing.topics.topic('orders', { create: false }).consume('billing'))
+  for await (const message of althing.topics.open('orders', { create: false }).consume('billing'))
     return message
   return undefined
 }

@@ -82,7 +82,7 @@ test.skipIf(postgresUnavailable())("parallel SQL steps wait outside the store's 
   const [length, database] = [effort(200, 5_000), postgres(pool)]
   let maxWaiting = 0
   pool.on('acquire', () => (maxWaiting = Math.max(maxWaiting, pool.waitingCount)))
-  const load = althing.transactions.saga('load', async (saga) => {
+  const load = althing.workflows.open('load', async (saga) => {
     const insert = (i: number) =>
       saga.transaction(
         `row ${i}`,

@@ -39,7 +39,7 @@ test(`after ${kills} kills, no thread is stranded`, async () => {
     platform: 'node',
     plugins: [keepsAlthing],
   })
-  await using althing = await open(server.url, { compatibility: '0.7', timeout: '1m' })
+  await using althing = await open(server.url, { timeout: '1m' })
   const reader = new StateGraph(MessagesAnnotation).addNode('ask', () => ({})).addEdge(START, 'ask')
   const chat = durableGraph(althing, 'chat', reader.compile({ checkpointer: new AlthingSaver(althing) }), {
     worker: false,

@@ -39,7 +39,7 @@ test.skipIf(postgresUnavailable())(
     pool.on('error', () => {}).on('connect', (client) => client.on('error', () => {}))
     onTestFinished(() => pool.end().finally(() => server.stop()))
     await using althing = await open(server.url, { timeout: '1m' })
-    const numbers = althing.topics.topic<number>('numbers', { partitions: 4 })
+    const numbers = althing.topics.open<number>('numbers', { partitions: 4 })
     const events = althing.topics.events('events', { types: { counted: {} } })
     await numbers.describe()
     const acknowledged: number[] = []
@@ -91,7 +91,7 @@ test.skipIf(postgresUnavailable())(
     const seen = () => new Set(consumers.flatMap((child) => child.events.flatMap((event) => event['seen'])))
     await eventually('every message is consumed', () => seen().size >= stored.size)
     expect([...seen()].filter((n) => !stored.has(n as number))).toEqual([])
-    const counts = () => all(althing.topics.topic<number>('counts').read({ until: 'end' }))
+    const counts = () => all(althing.topics.open<number>('counts').read({ until: 'end' }))
     await eventually('every message is counted', async () => (await counts()).length >= stored.size)
     expect((await counts()).map(({ data }) => data - 1)).toEqual([...messages.keys()])
   },

@@ -37,7 +37,7 @@ describe.skipIf(postgresUnavailable())('from PostgreSQL', () => {
       onTestFinished(() => kafka.stop())
       const types = { paid: {} }
       await using before = await open(postgres.url, { timeout })
-      const topic = before.topics.topic('t')
+      const topic = before.topics.open('t')
       await topic.publishMany(
         ['a', 'b', 'c', 'd', 'e', 'f'].map((key) => ({ key, data: key.repeat(400_000) })),
       )
@@ -51,18 +51,18 @@ describe.skipIf(postgresUnavailable())('from PostgreSQL', () => {
       await running[Symbol.asyncIterator]().next()
       expect(await migrate(kafka.url, '--cut-over')).toContain('the topic t is in use')
       await running.close()
-      const job = await before.streams.run('j', (flow) => flow.from(topic).to(before.topics.topic('out')))
+      const job = await before.streams.run('j', (flow) => flow.from(topic).to(before.topics.open('out')))
       await job.close()
       expect(await migrate(kafka.url, '--cut-over')).toContain('althing streams remove')
       await before.streams.remove('j')
-      await before.topics.topic('out').remove()
+      await before.topics.open('out').remove()
       const lines: string[] = []
       const logger = { log: (_: string, message: string) => void lines.push(message) }
       await using early = await open(await clone(), { log: kafka.url, logger, timeout })
       await early.topics.list()
       await expect.poll(() => lines.join(), { timeout: 30_000 }).toContain("hides this store's own topics")
       await using platform = await open('memory:', { log: kafka.url, timeout })
-      const prepared = platform.topics.topic('t', { retention: { time: '1h' } })
+      const prepared = platform.topics.open('t', { retention: { time: '1h' } })
       await prepared.describe()
       expect(await migrate(kafka.url, '--dry-run')).toMatch(
         /Would move 2 topics[^]*SQL transactions[^]*t has a shorter retention/,
@@ -78,12 +78,12 @@ describe.skipIf(postgresUnavailable())('from PostgreSQL', () => {
       await expect(topic.consume('g')[Symbol.asyncIterator]().next()).rejects.toThrow('moved to')
 
       await using after = await open(postgres.url, { log: kafka.url, timeout })
-      await after.topics.topic('t').publish('only on Kafka')
+      await after.topics.open('t').publish('only on Kafka')
       expect(await migrate(kafka.url, '--cut-over', '--replace')).toContain('would delete its newer messages')
       await postgres.query(
         'set search_path = althing; truncate log_topics, log_partitions, log_batches, log_producers',
       )
-      await using consumer = after.topics.topic('t').consume('g')
+      await using consumer = after.topics.open('t').consume('g')
       expect((await consumer[Symbol.asyncIterator]().next()).value).toMatchObject({ key: 'f', offset: 3 })
       const fold = { initial: () => 0, apply: (count: number) => count + 1 }
       const events = after.topics.events('e', { types })

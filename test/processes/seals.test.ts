@@ -48,7 +48,7 @@ async function write({ store, queues, topics, raw }: Althing, timeoutMs = 60_000
   const writes = [
     store.put('a', 1),
     queues.open('q').add(1),
-    raw.openLog && topics.topic('t').publish(1, { timeoutMs }),
+    raw.openLog && topics.open('t').publish(1, { timeoutMs }),
     raw.openBlobs?.().then((blobs) => blobs.put('b', new Uint8Array(1)).finally(() => blobs.close())),
   ]
   const outcomes = writes.flatMap((each) => each?.then(() => 'written', String) ?? [])
@@ -70,7 +70,7 @@ test.for([...servers, ...others])(
     const { world } = next
     await using first = await open(url, options)
     expect(await write(first)).toEqual(['written'])
-    if (name === 'PostgreSQL') await first.topics.topic('t').trim({ offsets: { 0: 1 } })
+    if (name === 'PostgreSQL') await first.topics.open('t').trim({ offsets: { 0: 1 } })
     await (
       await Migration.begin({ from: first.raw, to: next.raw, world, seal: "the 'new' $$ place" })
     ).cutOver()
@@ -203,7 +203,7 @@ test.skipIf(lacksServers)('0.3 refuses a skip that it cannot read', { tags: 'lon
 /** The group's offset is past the old log's end, as after it has consumed from the new one. */
 async function moveTopics(url: string, kafka?: string): Promise<void> {
   await using althing = await open(url, options)
-  await althing.topics.topic('t').publish(1)
+  await althing.topics.open('t').publish(1)
   if (kafka !== undefined) await run('migrate', url, kafka, '--cut-over', '--replace')
   await althing.raw.txn({ then: [{ op: 'put', key: offsetKey, value: Buffer.from('{"offset":5}') }] })
   if (kafka !== undefined) return
@@ -217,7 +217,7 @@ afterAll(async () => await (await kafkaServers)?.stop())
 const offsetKey = '/althing/topics/t/groups/g/offsets/0'
 
 async function expectGroupStops({ topics, raw }: Althing): Promise<void> {
-  await expect(topics.topic('t').consume('g')[Symbol.asyncIterator]().next()).rejects.toThrow(
+  await expect(topics.open('t').consume('g')[Symbol.asyncIterator]().next()).rejects.toThrow(
     'moved to kafka:',
   )
   expect(Buffer.from((await raw.range({ key: offsetKey })).kvs[0]?.value ?? []).toString()).toBe(
@@ -247,7 +247,7 @@ test.for([servers[0], servers[1], servers[3], others[1]])(
     const url = await start()
     await moveTopics(url, (await (kafkaServers ??= KafkaServers.start())).url)
     await using althing = await previous.open(url, options)
-    const topic = althing.topics.topic('t')
+    const topic = althing.topics.open('t')
     await expect(topic.publish(2, { timeoutMs: 3_000 })).rejects.toThrow()
     if (name === 'Redis') await expect(althing.topics.list({ timeoutMs: 3_000 })).rejects.toThrow()
     else if (name !== 'NATS') await expectGroupStops(althing)

@@ -13,7 +13,7 @@ test.skipIf(kafkaUnavailable() !== undefined)(
     const [cluster, kafka] = await Promise.all([NodeCluster.startInsecure(1), KafkaServers.start()])
     onTestFinished(async () => void (await Promise.all([cluster.stop(), kafka.stop()])))
     await using althing = await open(cluster.url, { log: kafka.url, timeout: '1m' })
-    const numbers = althing.topics.topic<number>('numbers', { partitions: 2 })
+    const numbers = althing.topics.open<number>('numbers', { partitions: 2 })
     const start = (fault: string) =>
       Child.script(fixture('kafka-stream-worker'), [cluster.url, kafka.url, fault])
     let published = 0

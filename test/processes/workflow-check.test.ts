@@ -29,7 +29,7 @@ test.skipIf(postgresUnavailable() !== undefined)(
     const check = (release: string, ...args: string[]) =>
       run(release, 'check', fixture('checked-service'), ...args)
 
-    await using althing = await open(server.url, { compatibility: '0.7', timeout: '1m' })
+    await using althing = await open(server.url, { timeout: '1m' })
     const { workflows } = althing
     const pack = workflows.open('pack', async () => {})
     const orders = workflows.open('order', async (workflow) => {
@@ -91,7 +91,7 @@ test.skipIf(postgresUnavailable() !== undefined)(
   async () => {
     const server = await PostgresServer.start()
     onTestFinished(() => server.stop())
-    await using althing = await open(server.url, { compatibility: '0.7', timeout: '1m' })
+    await using althing = await open(server.url, { timeout: '1m' })
     const years = althing.workflows.open('year', year)
     await years.start(null, { id: 'first' })
     for (let month = 1; month < 6; month++) await years.signal('first', 'due')

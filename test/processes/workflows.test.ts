@@ -21,9 +21,9 @@ test.skipIf(postgresUnavailable() !== undefined).each([
     const { transactions, store } = althing
     const count = async (prefix: string) => (await store.list(prefix, { limit: 1 })).count
     const deploy = (release: string) => Child.script(fixture('workflow-worker'), [server.url, release])
-    const subscription = transactions.saga('subscription')
-    const leave = transactions.saga('leave')
-    const payroll = transactions.saga('payroll')
+    const subscription = transactions.open('subscription')
+    const leave = transactions.open('leave')
+    const payroll = transactions.open('payroll')
 
     const first = deploy('first')
     await subscription.start(1, { id: 'ada' })
@@ -207,7 +207,7 @@ test.each([
         ${extra}
       }
     }
-    const booking = althing.workflows.saga('booking', async (saga) => {
+    const booking = althing.workflows.open('booking', async (saga) => {
       const loser = saga.waitFor('never')
       loser.then(() => {})
       await saga.race({ loser, winner: saga.sleep('now', 0) })

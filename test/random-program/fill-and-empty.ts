@@ -51,7 +51,7 @@ export const ballasts = {
     empty: eachOf((id) => compute.cancel(id)),
   }),
   sagas: ({ transactions }) => {
-    const saga = transactions.saga('ballast', (own, _text: string) => own.waitFor('end'))
+    const saga = transactions.open('ballast', (own, _text: string) => own.waitFor('end'))
     return {
       add: (id, text) => saga.start(text, { id, keepFor: '1s' }),
       empty: eachOf((id) => saga.signal(id, 'end', true).then(() => saga.result(id))),

@@ -15,7 +15,7 @@ async function workOff(althing: Althing, name: string): Promise<unknown[]> {
 
 async function messagesOf(althing: Althing, topic: string): Promise<unknown[]> {
   const messages = []
-  for await (const { key, data } of althing.topics.topic(topic).read({ until: 'end' }))
+  for await (const { key, data } of althing.topics.open(topic).read({ until: 'end' }))
     messages.push([key, data])
   return messages
 }
@@ -65,7 +65,7 @@ export const bus: BlockUse = async ({ althing }) => {
 }
 
 export const topics: BlockUse = async ({ althing, until }) => {
-  const orders = althing.topics.topic<number>('orders')
+  const orders = althing.topics.open<number>('orders')
   const accounts = althing.topics.events('accounts', {
     types: { paid: { schema: z.number() } },
     partitions: 1,
@@ -76,7 +76,7 @@ export const topics: BlockUse = async ({ althing, until }) => {
       apply: (all, { data }) => [...all, data],
       snapshot: { name: 'payments', every: 2 },
     })
-  await althing.topics.topic('prices').describe()
+  await althing.topics.open('prices').describe()
   althing.topics.feed('prices', { prefix: 'prices/' })
   althing.topics.sink('prices', { prefix: 'copy/' })
   return {
@@ -109,7 +109,7 @@ export const topics: BlockUse = async ({ althing, until }) => {
 }
 
 export const streams: BlockUse = async ({ althing, ran, until }) => {
-  const clicks = althing.topics.topic<{ page: string; n: number }>('clicks')
+  const clicks = althing.topics.open<{ page: string; n: number }>('clicks')
   const pipeline = (flow: Flow): void =>
     flow
       .from(clicks)
@@ -122,7 +122,7 @@ export const streams: BlockUse = async ({ althing, ran, until }) => {
         },
         result: (all) => all.length,
       })
-      .to(althing.topics.topic('totals'))
+      .to(althing.topics.open('totals'))
   await althing.streams.run('clicks', pipeline, {
     partitions: 1,
     commitEvery: '100ms',

@@ -2,7 +2,7 @@ import { reject } from 'althing/transactions'
 import { type BlockUse, done, ttl } from './block-use.ts'
 
 export const transactions: BlockUse = async ({ althing, ran, until }) => {
-  const order = althing.transactions.saga('order', async (saga, n: number) => {
+  const order = althing.workflows.open('order', async (saga, n: number) => {
     await saga.step('reserve', () => ran(`reserve ${n}`), { compensate: () => ran(`release ${n}`) })
     if (!(await saga.waitFor<boolean>('approval')))
       await saga.step('decline', () => Promise.reject(reject('declined')))

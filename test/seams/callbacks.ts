@@ -114,8 +114,8 @@ export const callbacks: Readonly<Record<string, Callback>> = {
   },
   'a stream operator': {
     async start({ topics, streams }, name, body) {
-      const from = topics.topic<string>(name, { partitions: 1 })
-      const to = topics.topic<string>(`${name}-out`, { partitions: 1 })
+      const from = topics.open<string>(name, { partitions: 1 })
+      const to = topics.open<string>(`${name}-out`, { partitions: 1 })
       await streams.run(name, (flow) =>
         flow
           .from(from)
@@ -181,7 +181,7 @@ export const callbacks: Readonly<Record<string, Callback>> = {
   },
   'a saga step': {
     async start({ transactions }, name, body) {
-      const order = transactions.saga(name, (saga, caller: string) =>
+      const order = transactions.open(name, (saga, caller: string) =>
         saga.step('one', () => body(caller), { attempts: 1 }),
       )
       return (caller) => order.start(caller, { id: caller })

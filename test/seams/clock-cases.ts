@@ -88,7 +88,7 @@ export const clockCases: Record<string, ClockCase> = {
   'workflows: a sleep': {
     async start({ workflows }, ms, done) {
       await workflows
-        .saga('sleep', (saga) => saga.sleep('nap', ms).then(() => saga.step('wake', done)))
+        .open('sleep', (saga) => saga.sleep('nap', ms).then(() => saga.step('wake', done)))
         .start(1)
     },
   },
@@ -96,13 +96,13 @@ export const clockCases: Record<string, ClockCase> = {
     within: jittered,
     async start({ workflows }, ms, done) {
       const run = failingOnce(done)
-      await workflows.saga('backoff', (saga) => saga.step('try', run, retried(ms))).start(1)
+      await workflows.open('backoff', (saga) => saga.step('try', run, retried(ms))).start(1)
     },
   },
   'workflows: a wait for a signal': {
     async start({ workflows }, timeout, done) {
       void workflows
-        .saga('wait', (saga) => saga.waitFor('go', { timeout }))
+        .open('wait', (saga) => saga.waitFor('go', { timeout }))
         .run(1)
         .then(done, done)
     },
@@ -204,7 +204,7 @@ export const clockCases: Record<string, ClockCase> = {
   'topics: retention, beside a consumer': {
     within: swept,
     async start({ topics }, time) {
-      const topic = topics.topic('orders', { retention: { time } })
+      const topic = topics.open('orders', { retention: { time } })
       await topic.publish(1)
       const consumer = topic.consume('billing')[Symbol.asyncIterator]()
       await consumer.next()
@@ -215,7 +215,7 @@ export const clockCases: Record<string, ClockCase> = {
   'streams: a window of an idle source closes': {
     within: swept,
     async start({ topics, streams }, _, done) {
-      const clicks = topics.topic('clicks')
+      const clicks = topics.open('clicks')
       await clicks.publish(1)
       const count = { initial: () => 0, add: (sum: number) => sum + 1 }
       await streams.run('views', (flow) =>
@@ -224,7 +224,7 @@ export const clockCases: Record<string, ClockCase> = {
           .keyBy(() => 'all')
           .window('hour', { size: '1h' }, count)
           .map(() => done() ?? 1)
-          .to(topics.topic('counts')),
+          .to(topics.open('counts')),
       )
     },
     ms: hour,

@@ -52,19 +52,19 @@ const ways: Record<string, (althing: Althing, got: (value: unknown) => void) => 
   },
   "a workflow's input and result": ({ workflows }, got) =>
     workflows
-      .saga('rows', async (_, input: unknown) => input)
+      .open('rows', async (_, input: unknown) => input)
       .run(row())
       .then(got),
   'a replayed step': ({ workflows }, got) =>
     workflows
-      .saga('rows', async (saga) => {
+      .open('rows', async (saga) => {
         const loaded = await saga.step('load', row)
         await saga.sleep('rest', '1m')
         got(loaded)
       })
       .start(null),
   async 'a signal'({ workflows }, got) {
-    const flow = workflows.saga('rows', async (saga) => got(await saga.waitFor('row')))
+    const flow = workflows.open('rows', async (saga) => got(await saga.waitFor('row')))
     await flow.start(null, { id: 'a' })
     await flow.signal('a', 'row', row())
   },

@@ -65,10 +65,10 @@ test('reads a stored erased result, and the stored index of a result', () =>
 test('an ended workflow is erased with its children and replies, and a running one is not', () =>
   simulate(async ({ store, world }) => {
     const { workflows } = new Althing(store, world)
-    const child = workflows.saga('child', (saga, text: string) =>
+    const child = workflows.open('child', (saga, text: string) =>
       saga.step('copy', () => text.repeat(20_000)),
     )
-    const parent = workflows.saga('parent', async (saga, text: string) => {
+    const parent = workflows.open('parent', async (saga, text: string) => {
       await saga.child('child', child, text)
       await (await saga.waitForUpdate('show')).reply(text)
       await saga.waitFor('never')

@@ -185,7 +185,7 @@ test("an actor's error gets the same verdict in another process", () => {
   for (const { client, trouble, value } of failures.filter(({ isThrown }) => isThrown)) {
     const copy = errorOfWire(JSON.parse(errorJson(newest, value)))
     expect(judgeFailure(copy), `${client}, ${trouble}`).toEqual(judgeFailure(value))
-    expect(copy.name).toBe(storedError(newest, value)['name'])
+    expect(copy.name).toBe(storedError(value)['name'])
   }
 })
 
@@ -213,12 +213,12 @@ test("the AI SDK's last error decides after its own retries", async () => {
   const reply = { headers: { 'retry-after-ms': '1' } }
   const failure = await withTrouble(429, reply, (url, ms) => askModel(url, ms, 1).catch((error) => error))
   expect(judgeFailure(failure)).toMatchObject({ action: 'retry', status: 429, retryAfterMs: 1 })
-  expect(storedError(newest, failure)).toMatchObject({ name: 'AI_RetryError', cause: { status: 429 } })
+  expect(storedError(failure)).toMatchObject({ name: 'AI_RetryError', cause: { status: 429 } })
 })
 
 test('a stored error keeps the code of a refused connection, and no credentials', () => {
   for (const { client, trouble, value } of failures.filter(({ isThrown }) => isThrown)) {
-    const text = JSON.stringify(storedError(newest, value))
+    const text = JSON.stringify(storedError(value))
     expect(text, client).not.toMatch(/sk_test|authorization/i)
     if (trouble === 'refused') expect(text, client).toContain('"code":"ECONNREFUSED"')
   }

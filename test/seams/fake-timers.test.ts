@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
-import type { Saga } from '../../src/blocks/workflows/engine/workflow-context.ts'
+import type { WorkflowContext } from '../../src/blocks/workflows/engine/workflow-context.ts'
 import { Queue, Worker } from '../../src/compat/bullmq/index.ts'
 import { isModuleLoading } from '../../src/core/base/late-module.ts'
 import { type Althing, open } from '../../src/index.ts'
-import { replaySaga, testSaga } from '../../src/testing/sagas/index.ts'
+import { replayWorkflow, testWorkflow } from '../../src/testing/workflows/index.ts'
 import { realImmediate } from '../../src/world/fake-clock.ts'
 import { clockCases, clockStart, runClockCase } from './clock-cases.ts'
 
@@ -67,7 +67,7 @@ test('a daily schedule starts a workflow, which adds a job, which sets the timer
   await users.call('ada', 'ring')
   const mails = queues.open('mails')
   mails.process(() => users.call('ada', 'plan'))
-  const flow = workflows.saga('flow', async (saga) => {
+  const flow = workflows.open('flow', async (saga) => {
     await saga.sleep('wait', '1h')
     await saga.step('mail', async () => void (await mails.add(1, { delay: '2h' })))
   })
@@ -151,27 +151,27 @@ test('a step is retried while only Date is frozen', async () => {
     .fn(async () => 'paid')
     .mockRejectedValueOnce(declined)
     .mockRejectedValueOnce(declined)
-  const bill = workflows.saga('bill', async (saga) => [saga.now(), await saga.step('charge', charge)])
+  const bill = workflows.open('bill', async (saga) => [saga.now(), await saga.step('charge', charge)])
   expect(await bill.run(1)).toEqual([clockStart.getTime(), 'paid'])
 })
 
-test('testSaga and replaySaga work under fake timers, and keep dates', async () => {
+test('testWorkflow and replayWorkflow work under fake timers, and keep dates', async () => {
   vi.useFakeTimers({ now: clockStart })
   using warn = vi.spyOn(process, 'emitWarning')
   const endsAt = new Date('2030-01-15')
-  const trial = async (saga: Saga, start: Date): Promise<Date> => {
+  const trial = async (saga: WorkflowContext, start: Date): Promise<Date> => {
     const endMs = start.getTime() + 14 * day
     const end = await saga.step('plan', () => new Date(endMs))
     await saga.sleep('trial', end.getTime() - saga.now())
     return new Date(saga.now())
   }
-  await testSaga(
+  await testWorkflow(
     async ({ althing }) => {
-      const trials = althing.workflows.saga('trial', trial)
+      const trials = althing.workflows.open('trial', trial)
       expect(await trials.run(clockStart, { id: 'ada' })).toEqual(endsAt)
       const history = await trials.history('ada')
-      await replaySaga(trial, history)
-      await replaySaga(trial, JSON.parse(JSON.stringify(history)))
+      await replayWorkflow(trial, history)
+      await replayWorkflow(trial, JSON.parse(JSON.stringify(history)))
     },
     { keepDates: true, crashes: true },
   )

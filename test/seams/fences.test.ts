@@ -64,7 +64,7 @@ test('a call refuses a fence or a reference that it cannot honour', async () => 
   const lock = await locks.acquire('a')
   const options: object = { fence: lock.fence }
   await expect(bus.publish('a', 1, options)).rejects.toMatchObject(invalid)
-  await expect(async () => topics.topic('a').publish(1, options)).rejects.toMatchObject(invalid)
+  await expect(async () => topics.open('a').publish(1, options)).rejects.toMatchObject(invalid)
   await expect(lock.txn(queues.open('a').writes(1) as never)).rejects.toMatchObject(invalid)
   const order = { by: 'ada', reason: 'a test', ...options }
   await expect(althing.cron.pause('a', order)).rejects.toThrow('fence')

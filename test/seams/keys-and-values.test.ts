@@ -60,7 +60,7 @@ describe('values', () => {
       return (value) => althing.bus.request('echo', value)
     },
     topic: () => async (value) => {
-      const topic = althing.topics.topic(fresh(), { partitions: 1 })
+      const topic = althing.topics.open(fresh(), { partitions: 1 })
       await topic.publish(value)
       return (await first(topic.read({ until: 'end' })))?.data
     },
@@ -91,7 +91,7 @@ describe('values', () => {
       return (value) => actors.call('a', 'echo', value)
     },
     saga: () => {
-      const saga = althing.transactions.saga('echo', (own, value: unknown) => own.step('echo', () => value))
+      const saga = althing.workflows.open('echo', (own, value: unknown) => own.step('echo', () => value))
       return (value) => saga.run(value)
     },
     task: () => (value) => althing.compute.run('echo', value),
@@ -149,8 +149,8 @@ describe('values', () => {
   })
 
   test("a 64-bit number in another program's message keeps its digits", async () => {
-    await althing.topics.topic('foreign', { codec: textCodec }).publish('{"id": 9007199254740993}')
-    const message = await first(althing.topics.topic('foreign').read({ until: 'end' }))
+    await althing.topics.open('foreign', { codec: textCodec }).publish('{"id": 9007199254740993}')
+    const message = await first(althing.topics.open('foreign').read({ until: 'end' }))
     expect(message?.data).toEqual({ id: 9007199254740993n })
   })
 

@@ -69,7 +69,7 @@ test.each(Object.entries(callbacks).filter(([, { isRethrown }]) => !isRethrown))
 
 test.each<[string, (althing: Althing) => Promise<unknown>]>([
   ['job', failJob],
-  ['step', ({ workflows }) => workflows.saga('work', (saga) => saga.step('only', run, twice)).start(1)],
+  ['step', ({ workflows }) => workflows.open('work', (saga) => saga.step('only', run, twice)).start(1)],
   ['tell', async (althing) => (await hosted(althing)).tell('ada', 'run')],
   ['timer', async (althing) => (await hosted(althing)).call('ada', 'plan')],
   [

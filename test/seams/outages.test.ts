@@ -32,7 +32,7 @@ function disturbed(
       methods: { work: (self, ms: number) => work('method', ms, self.signal) },
     })
     await actors.host()
-    const flow = althing.workflows.saga('flow', (saga) =>
+    const flow = althing.workflows.open('flow', (saga) =>
       Promise.all(
         lengths.map(async (ms) => {
           await saga.step(`step ${ms}`, ({ signal }) => work('step', ms, signal), { timeout: '10m' })
@@ -109,7 +109,7 @@ test('a commit whose reply is lost does not interrupt a parallel step', () =>
     }
     const { workflows } = new Althing(overriding(store, { txn }), world, { maxOutage: '20s' })
     await workflows
-      .saga('flow', (saga) =>
+      .open('flow', (saga) =>
         Promise.all([
           saga.step('slow', () => sleep(world, 5_000).then(() => runs++)),
           saga.step('quick', () => sleep(world, 500).then(() => (losses = 1))),

@@ -12,7 +12,7 @@ type Load = (
 
 const modules: Record<string, Load> = {
   async workflow({ workflows }, run, options) {
-    const saga = workflows.saga('work', (saga) => saga.step('only', run), options)
+    const saga = workflows.open('work', (saga) => saga.step('only', run), options)
     return (id) => saga.start(null, { id })
   },
   async choreography({ workflows }, run, options) {
@@ -71,7 +71,7 @@ test(
   'a waiting workflow resumes with the new code, even if its run is cached',
   scene(async ({ workflows }, wait) => {
     const load = (version: string) =>
-      workflows.saga(
+      workflows.open(
         'long',
         async (saga) => {
           for (let i = 0; i < 60; i++) await saga.step(`step ${i}`, () => i)
@@ -94,9 +94,9 @@ test(
   scene(async ({ workflows }, wait) => {
     const ran: string[] = []
     const load = (version: string) =>
-      workflows.saga('work', (saga) => saga.step('only', () => wait(3_000).then(() => ran.push(version))))
+      workflows.open('work', (saga) => saga.step('only', () => wait(3_000).then(() => ran.push(version))))
     const old = load('old')
-    await workflows.saga('work').close()
+    await workflows.open('work').close()
     expect(() => load('refused')).toThrow('already defined')
     await old.start(null)
     await wait(2_000)

@@ -37,7 +37,7 @@ const kinds: Record<string, (althing: Althing, options: Options, run: () => void
     return queue.add(null)
   },
   step: ({ workflows }, options, run) =>
-    workflows.saga('work', (saga) => saga.step('only', run, options)).start(null),
+    workflows.open('work', (saga) => saga.step('only', run, options)).start(null),
   async actor({ actors }, retry, run) {
     const type = actors.open('work', { state: {}, partitions: 1, retry, methods: { run } })
     await type.host()

@@ -76,14 +76,14 @@ const waits: Record<string, (althing: Althing) => Wait | Promise<Wait>> = {
   'saga.run':
     ({ transactions }) =>
     (options) =>
-      transactions.saga('a', (saga) => saga.sleep('rest', '1h')).run(1, options),
+      transactions.open('a', (saga) => saga.sleep('rest', '1h')).run(1, options),
   'projection.caughtUp': async ({ topics }) => {
     const events = topics.events('a', { types: { seen: { schema: z.number() } } })
     await events.append('b', [{ type: 'seen', data: 1 }], { expectedVersion: 0 })
     return (options) => events.projection('c', { apply() {} }).caughtUp(options)
   },
   'topic.consume': async ({ topics }) => {
-    const consumer = topics.topic('a').consume('b')
+    const consumer = topics.open('a').consume('b')
     await consumer.ready
     return ({ signal }) => {
       signal.addEventListener('abort', () => void consumer.close())

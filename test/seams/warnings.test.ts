@@ -52,7 +52,7 @@ test.each<[string, Use]>([
   ['at', ({ queues }) => queues.open('q').add(1, { delay: 1, at: date })],
   ['afterAny', ({ queues }) => queues.open('q').add(1, { afterAny: true })],
   ['timeZone', ({ queues }) => queues.open('q').repeat('r', 1, { every: '1h', timeZone: 'UTC' })],
-  ['commitEvery', ({ topics }) => topics.topic('t').consume('g', { commit: 'manual', commitEvery: '1s' })],
+  ['commitEvery', ({ topics }) => topics.open('t').consume('g', { commit: 'manual', commitEvery: '1s' })],
   ['score', ({ compute }) => compute.work({ tasks: { run() {} }, schedules: false, score: () => 0 })],
   ['stalledInterval', (connection) => new Worker('q', null, { connection, stalledInterval: 5 }).close()],
   ['connectTimeout', () => new Queue('q', { connection: { url: 'memory:', connectTimeout: 5 } }).close()],
@@ -73,7 +73,7 @@ test.each<[string, Use]>([
   ['data.job', ({ queues }) => queues.open('q').add({ job: date })],
   [
     'its result.step',
-    ({ workflows }) => workflows.saga('w', (saga) => saga.step('s', () => ({ step: date }))).run(1),
+    ({ workflows }) => workflows.open('w', (saga) => saga.step('s', () => ({ step: date }))).run(1),
   ],
   [
     'input.tell',

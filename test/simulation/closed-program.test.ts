@@ -7,7 +7,6 @@ import { effort } from '../levels/level.ts'
 import { sleep } from '../random-program/random-program.ts'
 import { SimulatedSite } from '../random-program/simulated-site.ts'
 import { startEveryBlock } from '../random-program/every-block.ts'
-import { newestRelease } from '../../src/core/contracts/compatibility.ts'
 
 /** `pending` gets an error for each timer, whose stack tells who set it. */
 function tracked(timers: Timers, pending: Set<Error>): Timers {
@@ -43,10 +42,7 @@ test.each(seeds.flatMap((seed) => moments.map((moment) => [moment, seed] as cons
       const { url, shardedUrl } = await site.startCluster('old')
       const pending = new Set<Error>()
       const world = { ...own, timers: tracked(own.timers, pending) }
-      const [althing, sharded] = [
-        await open(url, { compatibility: newestRelease, world }),
-        await open(shardedUrl, { compatibility: newestRelease, world }),
-      ]
+      const [althing, sharded] = [await open(url, { world }), await open(shardedUrl, { world })]
       await althing.tree.session()
       const work = (await startEveryBlock({ althing, sharded }))()
       await (moment === 'after its work' ? work : Promise.race([work, sleep(own, 17 * seed * seed)]))

@@ -6,7 +6,6 @@ import { ballasts, fillAndEmpty } from '../random-program/fill-and-empty.ts'
 import { migrate } from '../random-program/migrate.ts'
 import { type Results, sleep } from '../random-program/random-program.ts'
 import { type Backup, type SimulatedDisturbance, simulateProgram } from '../random-program/simulated-site.ts'
-import { newestRelease } from '../../src/core/contracts/compatibility.ts'
 
 const keysOnly = { withoutTopics: true, withoutBlobs: true }
 
@@ -46,7 +45,7 @@ const disturbances: Record<string, SimulatedDisturbance> = {
 for (const [name, ballast] of Object.entries(ballasts))
   disturbances[`filled with ${name} and emptied`] = async (firstHalf, old, { world }) => {
     await firstHalf(async () => {
-      await using althing = await open(old.url, { compatibility: newestRelease, world })
+      await using althing = await open(old.url, { world })
       await fillAndEmpty(althing, ballast)
     })
     return old

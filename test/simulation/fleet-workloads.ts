@@ -129,8 +129,8 @@ export const workloads: Record<string, Workload> = {
   },
   'streams: checkpoint': async ({ althing: { streams, topics }, arrived }) => {
     const [clicks, counts] = [
-      topics.topic('clicks', { partitions: 1 }),
-      topics.topic('counts', { partitions: 1 }),
+      topics.open('clicks', { partitions: 1 }),
+      topics.open('counts', { partitions: 1 }),
     ]
     await streams.run(
       'counts',
@@ -145,19 +145,19 @@ export const workloads: Record<string, Workload> = {
     return () => clicks.publish(note).then(arrived)
   },
   'topics: publish and consume': async ({ althing, arrived }) => {
-    const topic = althing.topics.topic('orders', { partitions: 8 })
+    const topic = althing.topics.open('orders', { partitions: 8 })
     await topic.publish(note)
     each(topic.consume('billing'), arrived)
     return (key) => topic.publish(note, { key })
   },
   'workflows: run a workflow': ({ althing, arrived }) => {
-    const orders = althing.workflows.saga('order', async (saga) => {
+    const orders = althing.workflows.open('order', async (saga) => {
       for (const name of ['reserve', 'charge', 'ship']) await saga.step(name, () => name)
     })
     return () => orders.run(1).then(arrived)
   },
   'workflows: signal a workflow, while all await another': async ({ althing, arrived }) => {
-    const reviews = althing.workflows.saga('review', (saga) => saga.waitFor('approved'))
+    const reviews = althing.workflows.open('review', (saga) => saga.waitFor('approved'))
     void reviews.result((await reviews.start(1)).id)
     return async (id) => {
       await reviews.start(1, { id })

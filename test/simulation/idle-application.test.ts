@@ -6,13 +6,12 @@ import { type Althing, open } from '../../src/blocks/althing.ts'
 import { aggregates } from '../../src/blocks/streams/aggregates.ts'
 import { plugin as streamMetrics } from '../../src/blocks/streams/server/stream-metrics.ts'
 import { collect } from '../../src/blocks/topics/topic-bed.test-support.ts'
-import { newestRelease } from '../../src/core/contracts/compatibility.ts'
 
 const seconds = 60
 
 /** Opens each block, and uses it once. */
 async function useBlocks(althing: Althing) {
-  const topic = althing.topics.topic<number>('events', { partitions: 4 })
+  const topic = althing.topics.open<number>('events', { partitions: 4 })
   const consumed = collect(topic.consume('group', { from: 'start' }))
   await topic.publish(1, { key: 'a' })
   await althing.streams.run(
@@ -22,13 +21,13 @@ async function useBlocks(althing: Althing) {
         .from(topic)
         .keyBy(() => 'all')
         .window('w', { size: '5s' }, aggregates.count())
-        .to(althing.topics.topic('counts', { partitions: 1 })),
+        .to(althing.topics.open('counts', { partitions: 1 })),
     { partitions: 1 },
   )
   const queue = althing.queues.open<number>('jobs')
   queue.process(async () => {})
   await queue.add(1)
-  await althing.transactions.saga('flow', async (_, input: number) => input).run(1)
+  await althing.workflows.open('flow', async (_, input: number) => input).run(1)
   await althing.cron.schedule({ name: 'daily', every: '24h', run: async () => {} })
   await althing.caches.open<number>('cache', { ttl: '5s' }).set('a', 1)
   althing.resilience.limit('limit', { calls: 10, every: '1s' }).tryTake('a')
@@ -55,7 +54,6 @@ test('an idle application makes few requests, commits and wake-ups, and still re
       ),
     )
     await using althing = await open('althing://node:7400', {
-      compatibility: newestRelease,
       world,
       traces: { sampling: 'head', share: 0 },
     })
@@ -78,7 +76,7 @@ test('an idle application makes few requests, commits and wake-ups, and still re
 test('alert rules connect to topics only for metrics that need them', async () => {
   const blocks = await loadBlockMetrics()
   await simulate(async ({ world, store }) => {
-    await using althing = await open('althing://node:7400', { compatibility: newestRelease, world })
+    await using althing = await open('althing://node:7400', { world })
     await useBlocks(althing)
     await sleep(world, 2_000)
     const openLog = vi.spyOn(store, 'openLog')

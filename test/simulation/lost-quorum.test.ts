@@ -5,14 +5,13 @@ import { ServiceCatalogue } from '../../src/blocks/discovery/service-catalogue.t
 import { eventually, GrowingCluster, sleep } from '../../src/cluster/node/growing-cluster.test-support.ts'
 import type { World } from '../../src/core/contracts/world.ts'
 import { effort } from '../levels/level.ts'
-import { newestRelease } from '../../src/core/contracts/compatibility.ts'
 
 const url = 'althing://node1:7400,node2:7400,node3:7400'
 const seeds = Array.from({ length: effort(2, 40) }, (_, i) => i + 1)
 const signed = { author: 'ada' }
 
 async function provide(world: World) {
-  const althing = await open(url, { compatibility: newestRelease, world })
+  const althing = await open(url, { world })
   await althing.config.set('api', { pool: 1 }, signed)
   const registration = await althing.discovery.register({ service: 'api', id: 'one', address: 'one:80' })
   await sleep(world, 1_000)
@@ -50,7 +49,7 @@ test.each(seeds)(
       const down = cluster.running.filter((node) => node !== survivor).map(({ id }) => cluster.processOf(id))
       for (const each of down) each.crash('kill')
       await sleep(world, 3_000)
-      const started = await open(url, { compatibility: newestRelease, world })
+      const started = await open(url, { world })
       const { discovery, config } = started
       const catalogue = new ServiceCatalogue({ store: started.raw, world })
       const late = await follow(started)
@@ -85,7 +84,7 @@ test.each(seeds)('values that changed during an outage are never shown as fresh:
     const { althing, registration } = await provide(world)
     let seen: unknown
     cluster.simulation.process('reader', async (own) => {
-      seen = await follow(await open(url, { compatibility: newestRelease, world: own }))
+      seen = await follow(await open(url, { world: own }))
     })
     await eventually(world, 'a reader', () => seen !== undefined)
     const heal = cluster.simulation.network.isolate('reader')
@@ -104,7 +103,7 @@ test('a watcher leaves a node that is cut off from the majority', async () => {
   const cluster = new GrowingCluster(1)
   await cluster.client(async (world) => {
     const { registration } = await provide(world)
-    const live = (await open(url, { compatibility: newestRelease, world })).discovery.watch('api')
+    const live = (await open(url, { world })).discovery.watch('api')
     await sleep(world, 1_000)
     const others = cluster.running.filter((node) => node !== cluster.leader).map(({ id }) => `node${id}`)
     cluster.simulation.network.partition([`node${cluster.leader?.id}`], others)
@@ -122,7 +121,7 @@ test('a survivor that restarts without a quorum never shows an empty state', asy
     for (const id of [1, 2, 3]) cluster.processOf(id).crash('kill')
     cluster.processOf(3).start()
     await sleep(world, 3_000)
-    const althing = await open(url, { compatibility: newestRelease, world })
+    const althing = await open(url, { world })
     const following = follow(althing)
     const { discovery, config } = althing
     const reads = [

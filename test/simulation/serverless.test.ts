@@ -127,7 +127,6 @@ class Host {
   #start() {
     const main = async ({ store, world }: App): Promise<void> => {
       const { althing } = clientOn({ store, world }, 'althing', {
-        compatibility: '0.7',
         serverless: { wake: this.wake },
       })
       define(althing, this.ledger, () => instance.isStale)
@@ -156,7 +155,7 @@ async function play(seed: number, { hasFaults = true, hasResident = false }) {
   return await simulate(async (app, bed) => {
     const { world } = app
     const host = new Host(app, bed, hasFaults)
-    const { althing } = clientOn(app, 'althing', { compatibility: '0.7', serverless: { wake: host.wake } })
+    const { althing } = clientOn(app, 'althing', { serverless: { wake: host.wake } })
     const { mail, orders } = define(althing, host.ledger, () => false)
     if (hasResident)
       bed.spawn('resident', async (own) => {

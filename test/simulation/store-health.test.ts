@@ -9,7 +9,6 @@ import type { World } from '../../src/core/contracts/world.ts'
 import { simulate } from '../../src/testing/conformance/simulated-bed.test-support.ts'
 import { blockCalls, verdictOf } from '../engines/block-calls.ts'
 import { effort, seedsUpTo } from '../levels/level.ts'
-import { newestRelease } from '../../src/core/contracts/compatibility.ts'
 
 const url = 'althing://node1:7400,node2:7400,node3:7400'
 const seeds = Array.from({ length: effort(3, 60) }, (_, i) => i + 1)
@@ -18,7 +17,6 @@ async function start(given: World, options: OpenOptions = {}) {
   const warnings: string[] = []
   const log: World['logger']['log'] = (level, message) => void (level === 'warn' && warnings.push(message))
   const althing = await open(url, {
-    compatibility: newestRelease,
     ...options,
     world: { ...given, logger: { log } },
   })

@@ -206,7 +206,7 @@ class Scene {
     })
     const handles = workers.map((worker, index) => {
       const [{ build }, service] = [worker, this.#connect(worker, parts.world)]
-      const handle: Workflow<string, string> = service.saga(
+      const handle: Workflow<string, string> = service.open(
         'flow',
         (saga, name: string) => {
           if (name === 'root') ledger.hasRootRun = true

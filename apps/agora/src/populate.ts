@@ -35,7 +35,7 @@ const say = (event: string, fields: object): void => {
 const begunMs = performance.now()
 let toldMs = begunMs
 try {
-  const althing = await open(values.store, { compatibility: '0.7' })
+  const althing = await open(values.store)
   const types = await althing.actors.overview().catch(unlessDenied)
   const homes = types.find(({ name }) => name === 'agora')?.homes ?? []
   const writer = new PopulationWriter({

@@ -134,8 +134,6 @@ let onReady = (): void => {}
 const isReady = new Promise<void>((resolve) => (onReady = resolve))
 const id = values.id ?? `agora-${process.pid}`
 const althing = await open(values.store, {
-  compatibility: '0.7',
-  // Its work is short, so a quick takeover matters more than outlasting an outage of the store.
   maxOutage: 0,
   ...(values.log === '' ? {} : { log: values.log }),
   ...(values.blobs === '' ? {} : { blobs: values.blobs }),
@@ -151,10 +149,7 @@ const worker = await WorkerServer.start({
   // With its instance, a gateway can send an agent's requests to the worker that hosts it.
   actors: { ...settings.actors, instance: id },
   althing,
-  openProfiles:
-    profilesUrl === undefined
-      ? undefined
-      : async () => (profiles = await open(profilesUrl, { compatibility: '0.7' })),
+  openProfiles: profilesUrl === undefined ? undefined : async () => (profiles = await open(profilesUrl)),
   id,
   host,
   port: Number(port),

@@ -17,8 +17,8 @@ import { ActorService } from './actor-service.ts'
 function openOrders(app: App, store = app.store) {
   const topics = new TopicService(app)
   const queue = new QueueService(app).open('mail', { schema: z.number().max(100) })
-  const workflow = new TransactionService(app).saga<number>('ship')
-  const topic = topics.topic<number>('placed')
+  const workflow = new TransactionService(app).open<number>('ship')
+  const topic = topics.open<number>('placed')
   const orders = new ActorService({ ...app, store, topics: () => topics }).open('orders', {
     state: {},
     targets: [queue, workflow, topic],
@@ -40,7 +40,7 @@ test('effects happen once and only after a commit, though their host dies before
     const { orders, queue, topic } = openOrders(app)
     const [jobs, runs]: [number[], number[]] = [[], []]
     queue.process(({ data }) => void jobs.push(data))
-    new TransactionService(app).saga(
+    new TransactionService(app).open(
       'ship',
       async (saga, number: number) => await saga.step('note', () => runs.push(number)),
     )

@@ -2,7 +2,7 @@ import { isDate } from '../../core/base/any-realm.ts'
 import { type JsonDialect, keepsDate, keepsTypes, withoutTypes } from '../../core/base/exact-json.ts'
 import { type WorkPort, workPorts } from '../../core/block/owned-work.ts'
 import { checkOptionNames } from '../../core/contracts/call-options.ts'
-import { dialectOf } from '../../core/contracts/values.ts'
+import { valueDialects } from '../../core/contracts/values.ts'
 import { byteStringFromText } from '../../core/base/bytes.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { keeps } from '../../core/contracts/compatibility.ts'
@@ -101,7 +101,7 @@ export class ActorKind {
   constructor(name: string, options: AnyOptions, world: Pick<World, 'compatibility' | 'keepDates'> = {}) {
     this.name = name
     this.keys = new ActorKeys(name)
-    checkOptionNames(world, options, optionNames, 'refuse')
+    checkOptionNames(options, optionNames)
     const { state, methods, wake, sleep, partitions, migrate } = options
     const { copyValues = false, failCycles = !keeps(world, 'call-cycles') } = options
     const { prefix = `/actors/${keySegment('name', name)}/` } = options
@@ -121,7 +121,7 @@ export class ActorKind {
     this.keepsKeys = !keeps(world, 'call-keys')
     const keepKeysMs = durationArgument('keepKeysFor', options.keepKeysFor ?? '1d', 1)
     this.keepKeysMs = Math.max(keepKeysMs, this.hasTimeout ? this.maxCallMs : 0)
-    this.dialect = dialectOf(world)
+    this.dialect = valueDialects.internal
     this.checksValues = !keeps(world, 'local-values')
     this.refusesLoss = !keeps(world, 'lost-values')
     this.defaults = frozenJson('state', { ...state }, this.dialect)

@@ -133,7 +133,7 @@ export async function mergedPage(
   keysOnly: boolean,
   rootsOf: (layout: Layout, home: string) => readonly string[],
 ): Promise<Page> {
-  const { signal, timeoutMs } = callOptions(access.world, options, pageOptionNames, 'refuse')
+  const { signal, timeoutMs } = callOptions(options, pageOptionNames)
   const call = { signal, timeoutMs }
   const { prefix, after, limit } = checkedPage(options)
   const known = await findLayout(access.store, name, call)

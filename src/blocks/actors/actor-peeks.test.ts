@@ -74,7 +74,7 @@ test('bad addresses and options are refused', async () => {
 
 test('the partition functions say where actors and messages are stored', async () => {
   const { althing, notes } = await openNotes()
-  const topic = althing.topics.topic('keys', { partitions: 5 })
+  const topic = althing.topics.open('keys', { partitions: 5 })
   for (const id of ['李', ...idsOf(10)]) {
     await notes.call(id, 'write', '')
     expect(

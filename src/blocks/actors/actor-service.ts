@@ -7,7 +7,6 @@ import { closedOr, keepingAlive, settledWithin } from '../../core/contracts/wait
 import type { Duration } from '../../core/base/duration.ts'
 import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
-import { handlerContext } from '../../core/block/handler-context.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { lateModule } from '../../core/base/late-module.ts'
 import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
@@ -148,7 +147,7 @@ export class ActorService extends Service {
   overview(options: CallOptions = {}): Listing<ActorKindOverview, ActorKindOverview[]> {
     const { store, world } = this
     return listing(async () => {
-      const call = callOptions(world, options, callNames, 'refuse')
+      const call = callOptions(options, callNames)
       return await this.whileOpen(call.signal, async (signal) => {
         const { readOverview } = await lateModule(() => import('./actor-overview.ts'))
         return await readOverview({ store, world, openHome: this.#openHome }, { ...call, signal })
@@ -291,7 +290,7 @@ class OpenActors {
     const forget = (): void => {
       if (this.#host === starting) this.#host = undefined
     }
-    const parts = { ...this.#parts, isStandIn, context: handlerContext(this.#parts.world) }
+    const parts = { ...this.#parts, isStandIn, context: detached }
     const starting = this.#load().then(async (caller) => {
       const { Host } = await lateModule(() => import('./hosting/host.ts'))
       return await detached(() => Host.start(parts, caller, options, forget))

@@ -13,7 +13,7 @@ import { type ActorParts, shownMethod } from './actor-parts.ts'
 import type { ActorPageOptions } from './actor-types.ts'
 import type { ActorDeadLetter } from './effect-types.ts'
 import { type HomeAccess, kvsOf, Locator } from './homes/locator.ts'
-import { causeField } from '../../core/retries/stored-error.ts'
+import { storedError } from '../../core/retries/stored-error.ts'
 
 interface Summary extends Omit<ActorDeadLetter, 'id'> {
   /** A replay puts the record back there. */
@@ -41,7 +41,7 @@ export function deadLetterEntries(
     target: shownMethod(target),
     input: exactJson(input).slice(0, 200),
     error: errorText(error).slice(0, 1_000),
-    ...causeField(world, error),
+    cause: storedError(error),
     atMs: Math.floor(world.clock.wallMs()),
   }
   return [
@@ -73,7 +73,7 @@ export async function resolveDeadLetter(
   action: 'replay' | 'drop',
   options?: CallOptions,
 ): Promise<void> {
-  const call = callOptions(access.world, options)
+  const call = callOptions(options)
   const letter = splitId('id', id)
   const { keys, partitions, homes } = await readLayout(access.store, name, call)
   if (await resolve({ partitions, locator: new Locator(access, keys, homes) }, letter, action, call)) return

@@ -19,7 +19,7 @@ test('a step and a compensation that are repeated minutes later, at another host
       await spawnHost(bed, `host${++hosts}`)
       throw new Error('an outage')
     }
-    const order = new TransactionService(app).saga('order', async (saga) => {
+    const order = new TransactionService(app).open('order', async (saga) => {
       await saga.step('charge', (context) => add(-30, context), {
         compensate: (_, context) => add(30, context),
       })

@@ -74,7 +74,7 @@ export class RetryPolicy {
     const attempts = Math.min(this.#attempts, isTimeout ? maxTimeouts : Infinity)
     const refusal = this.#isPatient || refusedSinceMs !== undefined ? refusalIn(error) : undefined
     const wait = refusalWait(world, refusal, { maxAttempts: attempts, refusedSinceMs })
-    const decision = decideRetry({ attempts, backoff: this.#backoff }, earlier, wait ?? wishFor(world, error))
+    const decision = decideRetry({ attempts, backoff: this.#backoff }, earlier, wait ?? wishFor(error))
     return {
       ...decision,
       ...(this.#isPatient && decision.delayMs !== undefined && firstFailureHint(decision.attempts)),

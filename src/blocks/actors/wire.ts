@@ -10,7 +10,7 @@ import { resultJson, valueJson, type ValueDialect } from '../../core/contracts/v
 import { type RetryWish, wishOf, withWish } from '../../core/retries/retry-errors.ts'
 import { type Connection, maxFrameBytes, type Timers } from '../../core/contracts/world.ts'
 import { maxPayloadBytes } from '../../core/messages/bounded-json.ts'
-import { causeField, revivedError, type StoredError } from '../../core/retries/stored-error.ts'
+import { revivedError, type StoredError, storedError } from '../../core/retries/stored-error.ts'
 import type { Setting } from '../../core/contracts/call-options.ts'
 
 interface Session {
@@ -181,7 +181,7 @@ interface WireError {
 
 /** An error keeps its name, its message, its `reject` or `retryAfter`, and those of its own fields that are JSON. */
 export function errorJson(setting: Setting, error: unknown): string {
-  const stored = causeField(setting, error).cause
+  const stored = { cause: storedError(error) }.cause
   const name = isError(error) ? error.name : 'Error'
   const message = errorText(error).slice(0, 10_000)
   const wish = Object.keys(wishOf(error)).length > 0 ? wishOf(error) : undefined

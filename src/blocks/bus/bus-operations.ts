@@ -128,7 +128,7 @@ export const operations = {
       const bus = new BusOverview(desk.store, desk.world)
       const kind = await bus.kindOf(name)
       if (kind === undefined) {
-        await checkNameExists(desk, 'exchange', name, () => bus.exchanges(call))
+        await checkNameExists('exchange', name, () => bus.exchanges(call))
         return { unbound: false }
       }
       const unbound = await bus.withExchange(name, kind, (exchange) =>

@@ -1,5 +1,5 @@
 import { interrupt } from '../../core/block/interrupt.ts'
-import { dialectFor } from '../../core/contracts/values.ts'
+import { valueDialects } from '../../core/contracts/values.ts'
 import { callOptions, checkOptionNames } from '../../core/contracts/call-options.ts'
 import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { type Place, placeOf } from '../../core/admission/places.ts'
@@ -133,10 +133,10 @@ export class BusService extends Service {
    * ```
    */
   async publish(subject: string, data: unknown, options: PublishOptions = {}): Promise<void> {
-    options = callOptions(this.world, options, sendOptionNames, 'warn')
+    options = callOptions(options, sendOptionNames)
     const header = this.#header(subject, options)
     const { signal, timeoutMs } = options
-    const text = dataText(checkLoss(this.world, 'data', data), 'data', dialectFor(this.world))
+    const text = dataText(checkLoss('data', data), 'data', valueDialects.internal)
     await this.#broadcast.send(encodeRecord({ ...header, id: this.#newId() }, text), { signal, timeoutMs })
   }
 
@@ -182,11 +182,11 @@ export class BusService extends Service {
     data: unknown,
     options: RequestOptions = {},
   ): Promise<Answer> {
-    checkOptionNames(this.world, options, requestOptionNames, 'warn')
+    checkOptionNames(options, requestOptionNames)
     const { timeout, signal } = withDefaults({ timeout: '5s' }, options)
     const question = {
       header: this.#header(subject, options),
-      data: dataText(checkLoss(this.world, 'data', data), 'data', dialectFor(this.world)),
+      data: dataText(checkLoss('data', data), 'data', valueDialects.internal),
       timeoutMs: durationArgument('timeout', timeout),
       isDefaultTimeout: options.timeout === undefined,
       signal,
@@ -246,7 +246,7 @@ export class BusService extends Service {
    */
   exchange(name: string, options: ExchangeOptions = {}): Exchange {
     this.assertOpen()
-    checkOptionNames(this.world, options, ['kind'], 'warn')
+    checkOptionNames(options, ['kind'])
     const exchange = new Exchange(this.#options, name, options, (queue) => this.#queueService().open(queue))
     const key = `${exchange.kind} ${name}`
     const known = this.#exchanges.get(key) ?? exchange
@@ -293,7 +293,7 @@ export class BusService extends Service {
   #inbox(pattern: string, given: SubscribeOptions, handle: InboxOptions['handle'], place?: Place): Inbox {
     this.assertOpen()
     const options = resolveAliases(given, { maxMessages: 'messagesMax' })
-    checkOptionNames(this.world, options, ['concurrency', 'messagesMax', 'signal'], 'warn')
+    checkOptionNames(options, ['concurrency', 'messagesMax', 'signal'])
     const { concurrency, messagesMax } = withDefaults({ concurrency: 1, messagesMax: 1_000 }, options)
     return new Inbox({
       world: this.world,

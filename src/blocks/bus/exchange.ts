@@ -85,7 +85,7 @@ export class Exchange {
       this.name,
       this.kind,
       (bindings) => (bindings.some(isSame) ? bindings : [...bindings, binding]),
-      callOptions(this.#setting, options),
+      callOptions(options),
     )
   }
 
@@ -97,13 +97,13 @@ export class Exchange {
       this.name,
       this.kind,
       (bindings) => bindings.filter((each) => !isSame(each)),
-      callOptions(this.#setting, options),
+      callOptions(options),
     )
   }
 
   /** Atomically adds a job to every queue with a matching binding. Each job has the subject in its header. */
   async publish(subject: string, data: unknown, options: RouteOptions = {}): Promise<Routed> {
-    checkOptionNames(this.#setting, options, jobOptionNames)
+    checkOptionNames(options, jobOptionNames)
     const { headers = {}, signal, timeoutMs, fence } = options
     warnOfIgnoredOption('exchange.publish', options)
     wordsOf('subject', subject, false)

@@ -1,5 +1,4 @@
 import type { ProcessRecord } from '../../core/base/version.ts'
-import { releaseStamp } from '../../core/contracts/compatibility.ts'
 import { anySignal } from '../../core/base/any-signal.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
@@ -14,6 +13,7 @@ import { followRange } from '../../core/block/range-follower.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import { repliersPrefix } from './bus-keys.ts'
 import { SubjectTree } from './subject-tree.ts'
+import { version } from '../../core/base/version.ts'
 
 export interface ReplierRecord {
   readonly pattern: string
@@ -90,7 +90,7 @@ export class Repliers {
 
   async #tell(id: string, pattern: string, told: Deferred<void>, signal: AbortSignal): Promise<void> {
     const { store, world, keeper, program, address } = this.#parts
-    const record = { pattern, program, address, ...releaseStamp(world) }
+    const record = { pattern, program, address, althing: version }
     const value = jsonBytes(record satisfies ReplierRecord & ProcessRecord & Omit<Replier, 'id'>)
     const lasting = { world, keeper, ttl, retryMs, what: 'the list of bus repliers' }
     await onOwnLease(lasting, signal, async (lease, ended) => {

@@ -9,7 +9,7 @@ import {
   refusal,
 } from '../../core/contracts/errors.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
-import { resultJson, dialectFor } from '../../core/contracts/values.ts'
+import { resultJson, valueDialects } from '../../core/contracts/values.ts'
 import { settledWithin, untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
 import { currentScope } from '../../core/block/call-scope.ts'
@@ -147,7 +147,7 @@ export class Requests {
   /** Sends what `reply` returns, or what it fails with, to who has asked. */
   async answer(question: BusMessage, reply: () => unknown, handled: () => void): Promise<void> {
     try {
-      const data = resultJson('data', await reply(), dialectFor(this.#parts.world))
+      const data = resultJson('data', await reply(), valueDialects.internal)
       this.#sendRefusals()
       const written = this.#answer(question, data)
       // Otherwise a replier would serve one request for each write of the store.

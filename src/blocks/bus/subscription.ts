@@ -54,7 +54,7 @@ export class Subscription {
 
   /** Unsubscribes, and resolves once the buffered messages are handled. `signal` cancels only the wait. */
   async drain(options: Pick<CallOptions, 'signal'> = {}): Promise<void> {
-    checkOptionNames(this.#world, options, ['signal'])
+    checkOptionNames(options, ['signal'])
     this.#ended ??= this.#end()
     await untilAborted(
       this.#ended.then(() => this.#inbox.drain()).then(() => this.#hooks.release?.()),

@@ -98,7 +98,7 @@ async function deleteFrom(
 ): Promise<{ deleted: number }> {
   const caches = new CacheOverview(desk.store, desk.world)
   const deleted = Number(await work(caches))
-  if (deleted === 0) await checkNameExists(desk, 'cache', name, () => caches.list({ ...call, quick: true }))
+  if (deleted === 0) await checkNameExists('cache', name, () => caches.list({ ...call, quick: true }))
   return { deleted }
 }
 

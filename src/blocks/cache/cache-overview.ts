@@ -61,7 +61,7 @@ export class CacheOverview {
    */
   list(options: CallOptions & { readonly quick?: boolean } = {}): Listing<CacheSummary> {
     return listing(async () => {
-      const { quick = false, ...call } = callOptions(this.#world, options, ['quick', ...callNames])
+      const { quick = false, ...call } = callOptions(options, ['quick', ...callNames])
       return await this.#summaries(quick, call)
     })
   }
@@ -83,7 +83,7 @@ export class CacheOverview {
 
   /** Returns one entry, or rejects with `not-found`. */
   async get(name: string, key: string, options?: CallOptions): Promise<ShownEntry> {
-    const { found } = await this.#entries(name).read(key, callOptions(this.#world, options))
+    const { found } = await this.#entries(name).read(key, callOptions(options))
     if (found === undefined)
       throw refusal('not-found', `the cache "${name}" has no entry "${key}"`, { name, key })
     const { value, ageMs, ttlMs } = found
@@ -92,20 +92,20 @@ export class CacheOverview {
 
   /** Deletes an entry, and returns whether it existed. */
   async delete(name: string, key: string, options?: CallOptions): Promise<boolean> {
-    return (await this.#entries(name).delete(key, callOptions(this.#world, options))).deleted > 0
+    return (await this.#entries(name).delete(key, callOptions(options))).deleted > 0
   }
 
   /** Deletes all entries with this tag, and returns their number. */
   async invalidateTag(name: string, tag: string, options?: CallOptions): Promise<number> {
     return await this.#entries(name)
-      .deleteTagged(tag, callOptions(this.#world, options))
+      .deleteTagged(tag, callOptions(options))
       .finally(() => forgetPlainCounts(this.#store.plainKeys))
   }
 
   /** Deletes all entries, and returns their number. */
   async clear(name: string, options?: CallOptions): Promise<number> {
     return await this.#entries(name)
-      .clear(callOptions(this.#world, options))
+      .clear(callOptions(options))
       .finally(() => forgetPlainCounts(this.#store.plainKeys))
   }
 

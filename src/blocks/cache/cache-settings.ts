@@ -1,4 +1,4 @@
-import { checkOptionNames, newOption } from '../../core/contracts/call-options.ts'
+import { checkOptionNames } from '../../core/contracts/call-options.ts'
 import { keeps } from '../../core/contracts/compatibility.ts'
 import { copyValue } from '../../core/base/copy-value.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
@@ -61,18 +61,18 @@ export interface CacheSettings<Value> {
 
 /** Throws `invalid-argument`. */
 export function cacheSettings<Value>(world: World, options: CacheOptions<Value>): CacheSettings<Value> {
-  checkOptionNames(world, options, [...Object.keys(cacheDefaults), ...withoutDefault], 'warn')
+  checkOptionNames(options, [...Object.keys(cacheDefaults), ...withoutDefault])
   const given = withDefaults(cacheDefaults, options)
   const { load, save, mayExist, refreshAfter, maxLoads } = options
   if (typeof given.jitter !== 'number' || !(given.jitter >= 0 && given.jitter <= 1))
     throw invalidArgument('jitter', given.jitter, 'a number from 0 to 1')
   for (const [field, value] of Object.entries({ load, save, mayExist }))
     if (value !== undefined && typeof value !== 'function') throw invalidArgument(field, value, 'a function')
-  const copyValues = newOption(world, 'copyValues', options.copyValues) ?? !keeps(world, 'cache-copies')
+  const copyValues = options.copyValues ?? !keeps(world, 'cache-copies')
   if (typeof copyValues !== 'boolean') throw invalidArgument('copyValues', copyValues, 'true or false')
   return {
     copy: copyValues ? copyValue : (value) => value,
-    parse: parserOf(newOption(world, 'schema', options.schema)),
+    parse: parserOf(options.schema),
     isStoreOptional: options.behind !== true && !keeps(world, 'cache-outages'),
     load,
     save,

@@ -7,7 +7,7 @@ import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { isAbortOf, logUserError } from '../../core/contracts/log-user-error.ts'
 import { keeps } from '../../core/contracts/compatibility.ts'
-import { asStored, dialectFor } from '../../core/contracts/values.ts'
+import { asStored, valueDialects } from '../../core/contracts/values.ts'
 import { settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { isOutage } from '../../core/block/last-known.ts'
@@ -308,7 +308,7 @@ export class Flight<Value> {
           },
           token: claim?.token,
           keep: (options) => {
-            checkOptionNames(world, options, ['ttl', 'tags'])
+            checkOptionNames(options, ['ttl', 'tags'])
             keep = keptAs(keep, options)
           },
         }),
@@ -316,7 +316,7 @@ export class Flight<Value> {
       stored = await Promise.race([loaded, closed.promise])
       // A load that was told to stop may have returned a part of the value, or nothing.
       if (heedsSignal) signal.throwIfAborted()
-      stored = asStored(stored, dialectFor(world), !keeps(world, 'cache-copies'))
+      stored = asStored(stored, valueDialects.internal, !keeps(world, 'cache-copies'))
       value = settings.parse === undefined ? stored : await settings.parse(stored)
     } catch (error) {
       counts.loadsFailed++

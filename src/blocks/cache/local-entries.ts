@@ -40,12 +40,7 @@ export class LocalEntries<Value> {
     this.#feed = feed
     this.#settings = settings
     if (memory === false) return
-    checkOptionNames(
-      world,
-      memory,
-      ['policy', 'maxEntries', 'maxWeight', 'entriesMax', 'weightMax', 'weigh'],
-      'warn',
-    )
+    checkOptionNames(memory, ['policy', 'maxEntries', 'maxWeight', 'entriesMax', 'weightMax', 'weigh'])
     const { weigh, ...bounds } = memory
     this.#memory = createMemoryCache<LocalEntry<Value>>({
       ...bounds,

@@ -4,7 +4,7 @@ import { asAlthingError, isAlthingError, refusal, withOutcome } from '../../core
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
 import type { PlainKeys, PlainReply, PlainStep } from '../../core/contracts/plain-keys.ts'
 import { type CallOptions, storeLimits, type WriteOptions } from '../../core/contracts/store.ts'
-import { storedJson, dialectFor } from '../../core/contracts/values.ts'
+import { storedJson, valueDialects } from '../../core/contracts/values.ts'
 import { abortedError } from '../../core/contracts/waiting.ts'
 import type { Timer } from '../../core/contracts/world.ts'
 import { keySegment } from '../../core/block/names.ts'
@@ -362,7 +362,7 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
   }
 
   #puts(key: string, entry: NewEntry, job = ''): PlainStep[] {
-    const json = storedJson('value', entry.value, dialectFor(this.#parts.world, 'store'))
+    const json = storedJson('value', entry.value, valueDialects.store)
     const limit = storeLimits.valueBytesMax
     if (json.length > limit / 3 && Buffer.byteLength(json) > limit)
       throw refusal(

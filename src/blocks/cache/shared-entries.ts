@@ -5,7 +5,7 @@ import { writtenAt } from '../../core/block/key-operations.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import type { JobWrites } from '../queues/queue.ts'
-import { codecFor } from '../../core/store/codecs.ts'
+import { plainCodec } from '../../core/store/codecs.ts'
 import { textFromBytes, bytesFromText } from '../../core/base/bytes.ts'
 import type { EntryLeases } from '../../core/leases/entry-leases.ts'
 import { type Reading, storedEntry, type StoredEntry, StoredEntries } from './stored-entries.ts'
@@ -182,7 +182,7 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
   #writes(key: string, { value, ttlMs, tags }: NewEntry, lease: LeaseId, job?: string): readonly Operation[] {
     const stored: StoredEntry = { value, writtenAtMs: this.#parts.world.clock.wallMs(), ttlMs, job }
     const then: Operation[] = [
-      { op: 'put', key: this.keys.entry(key), value: codecFor(this.#parts.world).encode(stored), lease },
+      { op: 'put', key: this.keys.entry(key), value: plainCodec.encode(stored), lease },
       { op: 'delete', key: this.keys.load(key) },
       this.changed({ keys: [key] }),
     ]

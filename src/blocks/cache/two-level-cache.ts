@@ -1,5 +1,5 @@
 import { withTimeout } from '../../core/block/call-limit.ts'
-import { checkOptionNames, newOption } from '../../core/contracts/call-options.ts'
+import { checkOptionNames } from '../../core/contracts/call-options.ts'
 import { warnOfIgnoredOption, warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { AlthingError, invalidArgument, refusal, isAlthingError } from '../../core/contracts/errors.ts'
@@ -10,7 +10,7 @@ import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { cacheSettings, type CacheSettings, keptAs, newEntry } from './cache-settings.ts'
 import { isOutage } from '../../core/block/last-known.ts'
-import { asStored, dialectFor, storedJson } from '../../core/contracts/values.ts'
+import { asStored, storedJson, valueDialects } from '../../core/contracts/values.ts'
 import { type CacheChange, defaultKeyOf } from './cache-keys.ts'
 import type {
   Cache,
@@ -103,7 +103,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
   }
 
   async get(key: string, options: GetOptions = {}): Promise<Value | undefined> {
-    checkOptionNames(this.#parts.world, options, getOptionNames)
+    checkOptionNames(options, getOptionNames)
     const { load, copy } = this.#settings
     const entry = this.#hit(key, load, options)
     return entry === undefined ? await this.#fetched(key, load, options) : copy(entry.value)
@@ -114,7 +114,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     load: Load<Loaded>,
     options: SetOptions = {},
   ): Promise<Value | Loaded> {
-    checkOptionNames(this.#parts.world, options, setOptionNames)
+    checkOptionNames(options, setOptionNames)
     const entry = this.#hit(key, load, options)
     if (entry !== undefined) return this.#settings.copy(entry.value) as Value | Loaded
     warnOfUnknownOptions(options, setOptionNames)
@@ -126,23 +126,23 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     this.#assertOpen()
     const { world } = this.#parts
     const { parse, save } = this.#settings
-    checkOptionNames(world, options, [...setOptionNames, 'fence'], 'warn')
+    checkOptionNames(options, [...setOptionNames, 'fence'])
     const entry = newEntry(world, this.#settings, value, keptAs({}, options))
-    const asRead = (): Value => asStored(value, dialectFor(world), true)
+    const asRead = (): Value => asStored(value, valueDialects.internal, true)
     const parsed = parse && (await parse(asRead()))
     const put = (call: WriteOptions) => this.#put(key, entry, call)
     if (save !== undefined) return await this.#within(options, put)
     const startedMs = world.clock.monotonicMs()
     const number = this.#changes + 1
     if (await this.#invalidating({ key }, options, (call) => put(call).then(() => true))) return
-    storedJson('value', value, dialectFor(world, 'store'))
+    storedJson('value', value, valueDialects.store)
     // A change that began meanwhile may concern this key.
     if (entry.ttlMs >= 1 && number === this.#changes)
       this.#local.putAlone(key, parsed ?? asRead(), entry.ttlMs, startedMs)
   }
 
   #within<T>({ signal, timeout, fence }: WriteOptions, work: (call: WriteOptions) => Promise<T>): Promise<T> {
-    const limits = { signal, timeout: newOption(this.#parts.world, 'timeout', timeout) }
+    const limits = { signal, timeout: timeout }
     return withTimeout(this.#parts.world, limits, (either) => work({ signal: either, fence }))
   }
 
@@ -157,7 +157,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
   }
 
   async delete(key: string, options: WriteOptions = {}): Promise<boolean> {
-    checkOptionNames(this.#parts.world, options, deleteOptionNames)
+    checkOptionNames(options, deleteOptionNames)
     warnOfIgnoredOption('cache.delete', options)
     this.#assertOpen()
     return (await this.#invalidating({ key }, options, (call) => this.#delete(key, call))) ?? false
@@ -174,7 +174,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
   }
 
   async invalidateTag(tag: string, options: WriteOptions = {}): Promise<number> {
-    checkOptionNames(this.#parts.world, options, deleteOptionNames)
+    checkOptionNames(options, deleteOptionNames)
     warnOfIgnoredOption('cache.invalidateTag', options)
     this.#assertOpen()
     const change = (call: WriteOptions) => this.#changingAll(() => this.#parts.shared.deleteTagged(tag, call))
@@ -182,7 +182,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
   }
 
   async clear(options: WriteOptions = {}): Promise<void> {
-    checkOptionNames(this.#parts.world, options, deleteOptionNames)
+    checkOptionNames(options, deleteOptionNames)
     warnOfIgnoredOption('cache.clear', options)
     this.#assertOpen()
     await this.#invalidating({}, options, (call) => this.#changingAll(() => this.#parts.shared.clear(call)))
@@ -219,7 +219,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
   }
 
   async warm(keys: Iterable<string>, options: WarmOptions = {}): Promise<void> {
-    checkOptionNames(this.#parts.world, options, ['concurrency', 'signal', 'timeout'])
+    checkOptionNames(options, ['concurrency', 'signal', 'timeout'])
     const { concurrency: given, ...call } = options
     const concurrency = wholeNumber('concurrency', given ?? 10, 1, 1_000)
     if (this.#settings.load === undefined)
@@ -240,7 +240,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     call: (...given: Arguments) => Result | Promise<Result>,
     { key = defaultKeyOf(this, call), ...keep }: WrapOptions<Arguments> = {},
   ): (...given: Arguments) => Promise<Result> {
-    checkOptionNames(this.#parts.world, keep, ['key', 'ttl', 'tags'])
+    checkOptionNames(keep, ['key', 'ttl', 'tags'])
     return async (...given) =>
       (await this.getOrLoad<Result>(key(...given), () => call(...given), keep)) as Result
   }

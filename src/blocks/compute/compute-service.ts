@@ -34,7 +34,7 @@ import type { OpenMachine } from './workers/machine.ts'
 import type { ComputeWorker, ComputeWorkerOptions } from './workers/worker.ts'
 import { callNames, callOptions } from '../../core/contracts/call-options.ts'
 import { interrupt } from '../../core/block/interrupt.ts'
-import { dialectFor } from '../../core/contracts/values.ts'
+import { valueDialects } from '../../core/contracts/values.ts'
 import { didYouMean } from '../../core/contracts/no-such-name.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { awaitResult, type ResultOptions } from '../../core/block/result-wait.ts'
@@ -252,7 +252,7 @@ export class ComputeService extends Service {
   /** Cancels the task, and the rest of its gang if it has one. Resolves to false if it had already ended. */
   async cancel(id: string, options?: CallOptions): Promise<boolean> {
     this.assertOpen()
-    return await this.#board.cancel(keySegment('id', id), callOptions(this.world, options))
+    return await this.#board.cancel(keySegment('id', id), callOptions(options))
   }
 
   /** Keeps instances of a function or program running until `undeploy`. Deploying a change replaces them one at a time. */
@@ -261,7 +261,7 @@ export class ComputeService extends Service {
     const { serviceRecord } = await lateModule(() => import('./service-options.ts'))
     const put = putJson(
       keys.services + keySegment('name', name),
-      serviceRecord(what, options, dialectFor(this.world)),
+      serviceRecord(what, options, valueDialects.internal),
     )
     await this.store.txn({ then: [put] }, { signal: options.signal })
   }
@@ -321,17 +321,12 @@ export class ComputeService extends Service {
    */
   async checkpoint<State = unknown>(name: string, options?: CallOptions): Promise<NamedCheckpoint<State>> {
     this.assertOpen()
-    return await openCheckpoint(
-      this.store,
-      name,
-      callOptions(this.world, options),
-      dialectFor(this.world, 'lossless'),
-    )
+    return await openCheckpoint(this.store, name, callOptions(options), valueDialects.lossless)
   }
 
   /** Changes how the whole pool is scheduled. */
   async configure(changes: SchedulerOptions, options?: CallOptions): Promise<SchedulerSettings> {
-    options = callOptions(this.world, options)
+    options = callOptions(options)
     for (;;) {
       this.assertOpen()
       const [kv] = await readKeys(this.store, [keys.settings], options)
@@ -349,13 +344,13 @@ export class ComputeService extends Service {
    * default 100).
    */
   async status(options: ViewOptions & { readonly limit?: number } = {}): Promise<ComputeStatus> {
-    options = callOptions(this.world, options, ['limit', 'quick', ...callNames])
+    options = callOptions(options, ['limit', 'quick', ...callNames])
     return (await this.#view(options)).status(options.limit ?? 100)
   }
 
   /** Explains the state of a task. For a waiting task, reports why each worker cannot run it. */
   async why(id: string, options: ViewOptions = {}): Promise<TaskReport> {
-    options = callOptions(this.world, options, ['quick', ...callNames])
+    options = callOptions(options, ['quick', ...callNames])
     return await (await this.#view(options, id)).why(id)
   }
 
@@ -376,7 +371,7 @@ export class ComputeService extends Service {
     writes: (id: string) => Operation[],
     options?: CallOptions,
   ): Promise<void> {
-    options = callOptions(this.world, options)
+    options = callOptions(options)
     this.assertOpen()
     const id = keySegment('name', name)
     const { succeeded } = await this.store.txn(

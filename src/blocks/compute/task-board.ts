@@ -13,7 +13,7 @@ import { currentTraceparent } from '../../core/messages/message.ts'
 import { ending, keys, membersOf } from './compute-keys.ts'
 import { type EndRecord, type TaskRecord, taskBackoff } from './records.ts'
 import { keeps } from '../../core/contracts/compatibility.ts'
-import { dialectFor } from '../../core/contracts/values.ts'
+import { valueDialects } from '../../core/contracts/values.ts'
 import { annotate } from '../../core/contracts/tracing.ts'
 import { revivedError } from '../../core/retries/stored-error.ts'
 
@@ -44,7 +44,7 @@ export class TaskBoard {
     const parent = RunningTask.current
     // The steps of a map-reduce job are Althing's own tasks.
     const isUsers = spec.job === undefined
-    const dialect = isUsers ? dialectFor(world) : 'internal'
+    const dialect = isUsers ? valueDialects.internal : 'internal'
     const record: TaskRecord = {
       ...spec,
       backoff: spec.backoff ?? (isUsers && !keeps(world, 'task-backoff') ? taskBackoff : undefined),
@@ -61,7 +61,7 @@ export class TaskBoard {
       {
         op: 'put',
         key: keys.inputs + id,
-        value: boundedJson('input', checkLoss(world, 'input', input), undefined, dialect),
+        value: boundedJson('input', checkLoss('input', input), undefined, dialect),
       },
     ])
     await this.#admit(inputs.size)

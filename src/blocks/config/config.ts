@@ -73,7 +73,7 @@ import {
 import { checkedLabels } from './staged-release.ts'
 import type { StandardSchema } from '../../core/schemas/standard-schema.ts'
 import type { SecretKeys } from '../../core/contracts/secret-keys.ts'
-import { readOnce } from '../../core/block/last-known.ts'
+import { readOrLastKnown } from '../../core/block/last-known.ts'
 import { callNames, callOptions, checkOptionNames, writeNames } from '../../core/contracts/call-options.ts'
 import { type Listing, listing, pagedListing } from '../../core/contracts/listing.ts'
 
@@ -172,12 +172,16 @@ export class ConfigService extends Service {
     options: OpenConfigOptions<Values> = {},
   ): ConfigReader<Values> {
     this.assertOpen()
-    checkOptionNames(
-      this.world,
-      options,
-      ['schema', 'instance', 'labels', 'localCopy', 'pullEvery', 'staleAfter', 'report', 'signal'],
-      'warn',
-    )
+    checkOptionNames(options, [
+      'schema',
+      'instance',
+      'labels',
+      'localCopy',
+      'pullEvery',
+      'staleAfter',
+      'report',
+      'signal',
+    ])
     const { store, world, box } = this.#parts
     const instance = registryName('instance', options.instance ?? randomId(world))
     const identity = { instance, labels: checkedLabels('labels', options.labels ?? {}) }
@@ -214,7 +218,7 @@ export class ConfigService extends Service {
    * @throws `stale-token` if `fence` is no longer held.
    */
   async change(scope: string, change: ConfigChange, options: ConfigChangeOptions): Promise<ConfigDocument> {
-    checkOptionNames(this.world, change, ['set', 'unset', 'secret', 'instance'])
+    checkOptionNames(change, ['set', 'unset', 'secret', 'instance'])
     assertAuthor(options)
     const set = Object.entries(change.set ?? {}).map(
       ([key, value]) => [checkedKey('key', key), jsonValue(key, value)] as const,
@@ -291,7 +295,7 @@ export class ConfigService extends Service {
    */
   async rollback(scope: string, to: number, options: ConfigChangeOptions): Promise<ConfigDocument> {
     assertAuthor(options)
-    options = callOptions(this.world, options, changeNames, 'warn')
+    options = callOptions(options, changeNames)
     const { values, instances } = await this.#version(scope, to, options)
     return await this.#write(
       scope,
@@ -332,9 +336,8 @@ export class ConfigService extends Service {
 
   /** Reads a scope's stable version, staged version and schema. */
   async get(scope: string, options: ReadConfigOptions = {}): Promise<ConfigDocument> {
-    options = callOptions(this.world, options, revealNames)
-    return await readOnce(
-      this.world,
+    options = callOptions(options, revealNames)
+    return await readOrLastKnown(
       options,
       async (call) => {
         const record = await readRecord(this.#openStore, scope, call)
@@ -356,11 +359,10 @@ export class ConfigService extends Service {
       readonly labels?: Readonly<Record<string, string>>
     } = {},
   ): Promise<EffectiveConfig> {
-    options = callOptions(this.world, options, ['instance', 'labels', ...revealNames])
+    options = callOptions(options, ['instance', 'labels', ...revealNames])
     registryName('service', service)
     const { instance = '', labels = {} } = options
-    const found = await readOnce(
-      this.world,
+    const found = await readOrLastKnown(
       options,
       (call) => Promise.all([globalScope, service].map((scope) => readRecord(this.#openStore, scope, call))),
       (records) => records.some(Boolean),
@@ -387,9 +389,8 @@ export class ConfigService extends Service {
   /** Lists every scope that has a configuration, starting with the global one. */
   list(options: CallOptions = {}): Listing<ScopeSummary> {
     return listing(async () => {
-      options = callOptions(this.world, options)
-      const scopes = await readOnce(
-        this.world,
+      options = callOptions(options)
+      const scopes = await readOrLastKnown(
         options,
         (call) => this.#scopes(call),
         ({ length }) => length > 0,
@@ -423,7 +424,7 @@ export class ConfigService extends Service {
     scope: string,
     options: CallOptions & { readonly limit?: number; readonly before?: number },
   ): Promise<readonly HistoryItem[]> {
-    options = callOptions(this.world, options, ['limit', 'before', ...callNames])
+    options = callOptions(options, ['limit', 'before', ...callNames])
     const { limit = 20, before, ...call } = options
     const range = historyRange(scope)
     const end =
@@ -446,14 +447,14 @@ export class ConfigService extends Service {
    * @throws `not-found` if it does not exist or is no longer retained.
    */
   async version(scope: string, version: number, options: ReadConfigOptions = {}): Promise<ConfigVersion> {
-    options = callOptions(this.world, options, revealNames)
+    options = callOptions(options, revealNames)
     return shownVersion(scope, await this.#version(scope, version, options), this.#reveals(options))
   }
 
   /** Compares two versions. Version 0 is the empty configuration. */
   diff(scope: string, from: number, to: number, options: ReadConfigOptions = {}): Listing<ConfigDifference> {
     return listing(async () => {
-      options = callOptions(this.world, options, revealNames)
+      options = callOptions(options, revealNames)
       const [before, after] = await Promise.all(
         [from, to].map((version) => this.#version(scope, version, options)),
       )
@@ -467,7 +468,7 @@ export class ConfigService extends Service {
    */
   instances(scope: string, options: CallOptions = {}): Listing<InstanceReport> {
     return listing(async () => {
-      options = callOptions(this.world, options)
+      options = callOptions(options)
       const { kvs } = await readWholeRange(this.#openStore, instancesRange(scope), options)
       return kvs.flatMap((kv) => decodeReport(kv, checkedScope(scope)) ?? [])
     })
@@ -477,7 +478,7 @@ export class ConfigService extends Service {
    * Re-encrypts the secrets of one scope, or of all, with the first master key. Safe to interrupt and repeat.
    */
   async rotateKeys(options: CallOptions & { readonly scope?: string } = {}): Promise<Rotation> {
-    options = callOptions(this.world, options, ['scope', ...callNames])
+    options = callOptions(options, ['scope', ...callNames])
     const { scope, ...call } = options
     if (!this.#parts.box.hasKeys)
       throw invalidArgument(
@@ -500,7 +501,7 @@ export class ConfigService extends Service {
    * schema rejects the result.
    */
   async remove(scope: string, options: WriteOptions = {}): Promise<boolean> {
-    options = callOptions(this.world, options, writeNames)
+    options = callOptions(options, writeNames)
     const then = [deleteKey(currentKey(scope)), { op: 'delete', ...historyRange(scope) } as const]
     const reply = await writeTxn(this.#openStore, { then }, options)
     const [current] = reply.replies
@@ -519,7 +520,7 @@ export class ConfigService extends Service {
   ): Promise<ConfigDocument> {
     this.assertOpen()
     assertAuthor(options)
-    options = callOptions(this.world, options, changeNames, 'warn')
+    options = callOptions(options, changeNames)
     return shownDocument(scope, await writeConfig(this.#parts, checkedScope(scope), options, step))
   }
 

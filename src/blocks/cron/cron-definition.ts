@@ -35,23 +35,18 @@ export function cronDefinition(given: ScheduleOptions, setting: Setting = {}): C
     maxAttempts: 'attemptsMax',
     maxHistory: 'historyMax',
   })
-  checkOptionNames(
-    setting,
-    options,
-    [
-      'name',
-      'schedule',
-      'every',
-      'timeout',
-      'attempts',
-      'backoff',
-      'signal',
-      'replace',
-      'run',
-      ...Object.keys(cronDefaults),
-    ],
-    'warn',
-  )
+  checkOptionNames(options, [
+    'name',
+    'schedule',
+    'every',
+    'timeout',
+    'attempts',
+    'backoff',
+    'signal',
+    'replace',
+    'run',
+    ...Object.keys(cronDefaults),
+  ])
   keySegment('name', options.name)
   if (typeof options.run !== 'function') throw invalidArgument('run', options.run, 'a function')
   const { timeout, attempts, backoff } = options

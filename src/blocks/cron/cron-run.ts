@@ -11,7 +11,7 @@ import type { CronEnd } from './cron-state.ts'
 import type { CronActive, CronRun, CronRunKind } from './cron-types.ts'
 import { asAttempt } from '../../core/retries/work-attempt.ts'
 import { unlessFailedResponse, wishFor } from '../../core/retries/judge-failure.ts'
-import { causeField } from '../../core/retries/stored-error.ts'
+import { storedError } from '../../core/retries/stored-error.ts'
 
 /** From the signal to the end of the right. */
 export const stopGraceMs = 10_000
@@ -99,10 +99,10 @@ async function settle(
   try {
     const traced = { id: handle.id, header: {}, destination: `cron/${name}` }
     const result = await handleTraced(traced, () => asAttempt(handle, () => run(handle)))
-    return { outcome: 'succeeded', result: resultText(unlessFailedResponse(world, result)) }
+    return { outcome: 'succeeded', result: resultText(unlessFailedResponse(result)) }
   } catch (error) {
     const wait = waitFor(error)
-    const wish = wait ?? wishFor(world, error)
+    const wish = wait ?? wishFor(error)
     if (wait === undefined && !isAbortOf(handle.signal, error))
       logUserError(
         world,
@@ -115,7 +115,7 @@ async function settle(
           outcome: 'failed',
         },
       )
-    return { outcome: 'failed', error: shortText(error), ...causeField(world, error), wish }
+    return { outcome: 'failed', error: shortText(error), cause: storedError(error), wish }
   }
 }
 

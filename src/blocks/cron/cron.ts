@@ -139,7 +139,7 @@ export class CronService extends Service {
 
   /** Lists all schedules by name, with their running and queued runs and next occurrence. */
   list(options: CallOptions = {}): Listing<CronOverview> {
-    return listing(async () => await this.#office.list(callOptions(this.world, options)))
+    return listing(async () => await this.#office.list(callOptions(options)))
   }
 
   /**
@@ -148,7 +148,7 @@ export class CronService extends Service {
    */
   history(name: string, options: CallOptions & { readonly limit?: number } = {}): Listing<CronRecord> {
     return listing(
-      async () => await this.#office.history(name, callOptions(this.world, options, ['limit', ...callNames])),
+      async () => await this.#office.history(name, callOptions(options, ['limit', ...callNames])),
     )
   }
 
@@ -158,7 +158,7 @@ export class CronService extends Service {
    */
   async pause(name: string, options: { readonly by?: string; readonly reason?: string } = {}): Promise<void> {
     refuseFence(options)
-    checkOptionNames(this.world, options, ['by', 'reason'])
+    checkOptionNames(options, ['by', 'reason'])
     await this.#office.pause(name, { by: options.by ?? this.#instance, reason: options.reason })
   }
 
@@ -186,7 +186,7 @@ export class CronService extends Service {
    * @throws `not-found` unless the history has the run, or `conflict` if it has succeeded or is unfinished.
    */
   async replay(name: string, id: string, options: { readonly dryRun?: boolean } = {}): Promise<CronPending> {
-    checkOptionNames(this.world, options, ['dryRun'], 'refuse')
+    checkOptionNames(options, ['dryRun'])
     return await this.#office.replay(name, id, options.dryRun === true)
   }
 

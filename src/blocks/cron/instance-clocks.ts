@@ -1,6 +1,5 @@
 import { forUpkeep } from '../../core/contracts/beat.ts'
 import type { ProcessRecord } from '../../core/base/version.ts'
-import { releaseStamp } from '../../core/contracts/compatibility.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import type { ByteString } from '../../core/base/bytes.ts'
 import { objectFromBytes, jsonBytes } from '../../core/base/json-bytes.ts'
@@ -12,6 +11,7 @@ import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { onOwnLease } from '../../core/leases/own-lease.ts'
 import { clocksPrefix } from './cron-keys.ts'
+import { version } from '../../core/base/version.ts'
 
 /** What an instance says of itself. */
 interface ClockEntry extends Omit<ProcessRecord, 'program'> {
@@ -158,7 +158,7 @@ async function tell(
   { store, world, key, instance }: ClockBeaconOptions,
   lease: KeptLease,
 ): Promise<{ readonly offsetMs: number; readonly atMs: number }> {
-  const entry: ClockEntry = { instance, wallMs: world.clock.wallMs(), greets: true, ...releaseStamp(world) }
+  const entry: ClockEntry = { instance, wallMs: world.clock.wallMs(), greets: true, althing: version }
   const atMs = world.clock.monotonicMs()
   const value = jsonBytes(entry)
   await store.txn({ then: [{ op: 'put', key, value, lease: lease.id }] })

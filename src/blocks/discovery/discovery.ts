@@ -30,7 +30,7 @@ import { readWholeRange } from '../../core/block/range-pages.ts'
 import { RegistrationHandle } from './registration.ts'
 import { assertBalancerOptions, type BalancerOptions, ServiceBalancer } from './service-balancer.ts'
 import { SharedLeases } from './shared-leases.ts'
-import { type MaybeStale, readOnce } from '../../core/block/last-known.ts'
+import { type MaybeStale, readOrLastKnown } from '../../core/block/last-known.ts'
 import { callOptions, checkOptionNames } from '../../core/contracts/call-options.ts'
 import { type Listing, listing } from '../../core/contracts/listing.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
@@ -72,25 +72,20 @@ export class Discovery extends Service implements ServiceDirectory {
   async register(options: RegisterOptions): Promise<Registration & { close(): Promise<void> }> {
     assertResident(this.world, 'registering a service')
     this.assertOpen()
-    checkOptionNames(
-      this.world,
-      options,
-      [
-        'service',
-        'id',
-        'address',
-        'metadata',
-        'check',
-        'takeOver',
-        'reregister',
-        'signal',
-        ...Object.keys(instanceDefaults),
-      ],
-      'warn',
-    )
+    checkOptionNames(options, [
+      'service',
+      'id',
+      'address',
+      'metadata',
+      'check',
+      'takeOver',
+      'reregister',
+      'signal',
+      ...Object.keys(instanceDefaults),
+    ])
     const { check, signal } = options
     if (signal?.aborted === true) throw abortedError(signal)
-    if (check !== undefined) checkOptionNames(this.world, check, checkFields, 'warn')
+    if (check !== undefined) checkOptionNames(check, checkFields)
     const spec = check === undefined ? undefined : checkSpec(check)
     const tracker = new HealthTracker(check === undefined ? 'healthy' : 'unknown', checkTiming(check ?? {}))
     const nonce = randomId(this.world)
@@ -132,10 +127,9 @@ export class Discovery extends Service implements ServiceDirectory {
     options: CallOptions = {},
   ): Listing<ServiceInstance, readonly ServiceInstance[] & MaybeStale> {
     return listing(async () => {
-      options = callOptions(this.world, options)
+      options = callOptions(options)
       this.assertOpen()
-      return await readOnce(
-        this.world,
+      return await readOrLastKnown(
         options,
         async (call) => {
           const { kvs } = await readWholeRange(this.store, serviceRange(service), call)
@@ -149,11 +143,10 @@ export class Discovery extends Service implements ServiceDirectory {
   /** Lists the names of all services that have an instance, sorted. */
   services(options: CallOptions = {}): Listing<string, readonly string[] & MaybeStale> {
     return listing(async () => {
-      options = callOptions(this.world, options)
+      options = callOptions(options)
       const range = { ...prefixRange(servicesPrefix), keysOnly: true }
       this.assertOpen()
-      return await readOnce(
-        this.world,
+      return await readOrLastKnown(
         options,
         async (call) => {
           const { kvs } = await readWholeRange(this.store, range, call)
@@ -174,7 +167,7 @@ export class Discovery extends Service implements ServiceDirectory {
    * ```
    */
   watch(service: string, options: WatchServiceOptions = {}): LiveSet & AsyncDisposable {
-    checkOptionNames(this.world, options, ['signal', 'staleAfter'])
+    checkOptionNames(options, ['signal', 'staleAfter'])
     this.assertOpen()
     const staleAfterMs = durationArgument(
       'staleAfter',
@@ -215,24 +208,19 @@ export class Discovery extends Service implements ServiceDirectory {
     service: string,
     options: BalancerOptions & WatchServiceOptions = {},
   ): Promise<ServiceBalancer> {
-    checkOptionNames(
-      this.world,
-      options,
-      [
-        'policy',
-        'zone',
-        'zoneShareMin',
-        'version',
-        'maxPicksPerInstance',
-        'maxFailures',
-        'picksPerInstanceMax',
-        'loadFactor',
-        'failuresMax',
-        'staleAfter',
-        'signal',
-      ],
-      'warn',
-    )
+    checkOptionNames(options, [
+      'policy',
+      'zone',
+      'zoneShareMin',
+      'version',
+      'maxPicksPerInstance',
+      'maxFailures',
+      'picksPerInstanceMax',
+      'loadFactor',
+      'failuresMax',
+      'staleAfter',
+      'signal',
+    ])
     assertBalancerOptions(options)
     const liveSet = this.watch(service, { signal: options.signal, staleAfter: options.staleAfter })
     try {

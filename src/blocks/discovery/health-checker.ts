@@ -1,11 +1,11 @@
 import { forUpkeep } from '../../core/contracts/beat.ts'
-import { handlerContext } from '../../core/block/handler-context.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import { WaitLimit, pause, untilAborted } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { CheckTiming } from './check-types.ts'
 import { isDescriptorShortage } from '../../core/base/descriptor-shortage.ts'
+import { detached } from '../../core/base/async-context.ts'
 
 /** Until the first verdict an instance gets no work: its checks follow each other quickly. */
 const firstIntervalMs = 250
@@ -26,7 +26,7 @@ export interface HealthCheckerOptions {
 
 /** Runs a check again and again until the signal fires. Never rejects: whatever the check does is a result. */
 export function runHealthChecks(options: HealthCheckerOptions): Promise<void> {
-  return handlerContext(options.world)(() => keepChecking(options))
+  return detached(() => keepChecking(options))
 }
 
 async function keepChecking(options: HealthCheckerOptions): Promise<void> {

@@ -62,7 +62,7 @@ export class HostedRegistrations {
    * @throws `conflict` if a process has registered the id itself and `takeOver` is not set.
    */
   async register(options: HostOptions, call: CallOptions = {}): Promise<ServiceInstance> {
-    checkOptionNames(this.#world, options, [
+    checkOptionNames(options, [
       'service',
       'id',
       'address',
@@ -74,7 +74,7 @@ export class HostedRegistrations {
       'ttl',
       'check',
     ])
-    call = callOptions(this.#world, call)
+    call = callOptions(call)
     const { ttl, check } = options
     if (ttl === undefined && check === undefined) {
       throw invalidArgument(
@@ -124,7 +124,7 @@ export class HostedRegistrations {
    * @throws `not-found` if it is no longer registered. Register it again.
    */
   async renew(place: HostedPlace, call: CallOptions = {}): Promise<{ readonly ttlMs: number | undefined }> {
-    call = callOptions(this.#world, call)
+    call = callOptions(call)
     const { kv } = await this.#own(place, call)
     if (kv.lease === 0) return { ttlMs: undefined }
     return { ttlMs: (await this.#store.keepLeaseAlive(kv.lease, call)).ttlMs }
@@ -135,7 +135,7 @@ export class HostedRegistrations {
    * @throws `conflict` if the cluster checks this instance.
    */
   async report(place: HostedPlace, ok: boolean, note?: string, call: CallOptions = {}): Promise<void> {
-    call = callOptions(this.#world, call)
+    call = callOptions(call)
     const text = shortText('note', note, 256)
     await this.#change(place, call, (entry) => {
       if (entry.check !== undefined) {
@@ -152,7 +152,7 @@ export class HostedRegistrations {
 
   /** Marks the instance as draining, so that it gets no new requests. */
   async drain(place: HostedPlace, call: CallOptions = {}): Promise<void> {
-    call = callOptions(this.#world, call)
+    call = callOptions(call)
     await this.#change(place, call, (entry) => ({ ...entry, state: 'draining' }))
   }
 
@@ -161,7 +161,7 @@ export class HostedRegistrations {
    * @throws `conflict` if a process has registered it itself.
    */
   async deregister(place: HostedPlace, call: CallOptions = {}): Promise<boolean> {
-    call = callOptions(this.#world, call)
+    call = callOptions(call)
     const key = instanceKey(place.service, place.id)
     const former = await this.#find(key, call)
     if (former === undefined) return false

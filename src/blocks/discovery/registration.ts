@@ -116,12 +116,7 @@ export class RegistrationHandle implements Registration {
 
   async update(changes: InstanceUpdate): Promise<void> {
     this.#assertOpen()
-    checkOptionNames(
-      this.#options.world,
-      changes,
-      ['address', 'zone', 'version', 'weight', 'metadata'],
-      'warn',
-    )
+    checkOptionNames(changes, ['address', 'zone', 'version', 'weight', 'metadata'])
     this.#entry.wanted = changeInstance(this.#entry.wanted, changes)
     await this.#entry.sync()
   }
@@ -146,7 +141,7 @@ export class RegistrationHandle implements Registration {
   }
 
   async deregister(options: { readonly drainFor?: Duration } = {}): Promise<void> {
-    checkOptionNames(this.#options.world, options, ['drainFor'])
+    checkOptionNames(options, ['drainFor'])
     this.#deregistering ??= this.#deregister(options.drainFor)
     const deregistering = this.#deregistering
     try {

@@ -49,7 +49,7 @@ export class ElectionService extends Service {
    */
   async campaign(name: string, options: CampaignOptions = {}): Promise<Leadership> {
     assertResident(this.world, 'campaigning in an election')
-    checkOptionNames(this.world, options, ['candidate', 'value', 'ttl', 'signal'], 'warn')
+    checkOptionNames(options, ['candidate', 'value', 'ttl', 'signal'])
     const keys = electionKeys(name)
     const candidate = options.candidate ?? randomId(this.world)
     keys.candidate(candidate)
@@ -75,7 +75,7 @@ export class ElectionService extends Service {
 
   /** Returns the current leader, or `undefined` if there is none. The read is linearizable. */
   async leader(name: string, options: CallOptions = {}): Promise<Leader | undefined> {
-    options = callOptions(this.world, options)
+    options = callOptions(options)
     this.assertOpen()
     const reply = await this.store.range({ key: electionKeys(name).leader }, options)
     return leaderOf(reply.kvs[0])
@@ -84,7 +84,7 @@ export class ElectionService extends Service {
   /** Lists the waiting candidates in order of succession. */
   candidates(name: string, options: CallOptions = {}): Listing<Candidate> {
     return listing(async () => {
-      options = callOptions(this.world, options)
+      options = callOptions(options)
       this.assertOpen()
       const { kvs } = await readWholeRange(this.store, electionKeys(name).range, options)
       return electionOverview(name, kvs).candidates
@@ -101,7 +101,7 @@ export class ElectionService extends Service {
    * ```
    */
   observe(name: string, options: { readonly signal?: AbortSignal } = {}): AsyncIterable<ElectionState> {
-    checkOptionNames(this.world, options, ['signal'])
+    checkOptionNames(options, ['signal'])
     const read = (kv: KeyValue | undefined, revision: number) => ({ leader: leaderOf(kv), revision })
     return this.follow(electionKeys(name).leader, read, options.signal, (before, now) =>
       isSameLeader(before.leader, now.leader),

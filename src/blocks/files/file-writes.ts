@@ -60,7 +60,7 @@ export class FileWrites {
    */
   async store<T>(data: FileData, place: Placing<T>, signal: AbortSignal, fence?: BlobFence): Promise<T> {
     const { committer, smallBytesMax } = this.#parts
-    const source = new ByteSource(unlessTruncated(this.#parts.world, data), signal)
+    const source = new ByteSource(unlessTruncated(data), signal)
     try {
       // A pack is shared, so it cannot carry the fence of one writer.
       const bytes = await source.whole(fence === undefined ? smallBytesMax : 0)

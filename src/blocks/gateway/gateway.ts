@@ -187,7 +187,7 @@ export async function createGateway(
   given: GatewayOptions | RoutedGatewayOptions,
 ): Promise<Gateway> {
   const options = resolveAliases(given, { ...routingAliases, maxRecentRoutes: 'recentRoutesMax' })
-  checkOptionNames(dependencies.world, options, optionNames, 'warn')
+  checkOptionNames(options, optionNames)
   const recentRoutesMax = wholeNumber('recentRoutesMax', options.recentRoutesMax ?? 256, 0, 10_000)
   const config = parseRoutingOptions(options)
   const { service, routes } = options as Partial<GatewayOptions & RoutedGatewayOptions>
@@ -334,7 +334,7 @@ class RunningGateway implements Gateway {
   }
 
   async drain(options: { readonly within?: Duration; readonly idle?: Duration } = {}): Promise<void> {
-    checkOptionNames(this.#parts, options, ['within', 'idle'])
+    checkOptionNames(options, ['within', 'idle'])
     const idleMs = options.idle === undefined ? undefined : durationArgument('idle', options.idle, 1)
     await this.#server.drain(durationArgument('within', options.within ?? '30s'), idleMs)
     this.#stopFollowing()

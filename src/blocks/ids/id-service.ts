@@ -77,12 +77,13 @@ export class IdService extends Service {
    * ```
    */
   async snowflake(namespace = 'default', options: SnowflakeOptions = {}): Promise<SnowflakeGenerator> {
-    checkOptionNames(
-      this.world,
-      options,
-      ['datacentre', 'layout', 'label', 'signal', ...Object.keys({ ...timingAliases, ...snowflakeDefaults })],
-      'warn',
-    )
+    checkOptionNames(options, [
+      'datacentre',
+      'layout',
+      'label',
+      'signal',
+      ...Object.keys({ ...timingAliases, ...snowflakeDefaults }),
+    ])
     const layout = givenLayout(this.world, options.layout)
     const timing = timingOf(options)
     const datacentre = wholeNumber('datacentre', options.datacentre ?? 0, 0, 2 ** layout.datacentreBits - 1)
@@ -135,7 +136,7 @@ export class IdService extends Service {
     id: bigint | string,
     options: CallOptions & { readonly namespace?: string } = {},
   ): Promise<IdExplanation> {
-    options = callOptions(this.world, options, ['namespace', ...callNames])
+    options = callOptions(options, ['namespace', ...callNames])
     this.assertOpen()
     const { namespace = 'default', ...call } = options
     return await explainIdIn(this.store, namespace, id, call)
@@ -220,19 +221,14 @@ export interface FixedSnowflakeOptions extends SnowflakeTimeOptions {
  * `corrupt` if that timestamp cannot be read.
  */
 export async function openFixedSnowflake(options: FixedSnowflakeOptions): Promise<SnowflakeGenerator> {
-  checkOptionNames(
-    options.world,
-    options,
-    [
-      'world',
-      'worker',
-      'datacentre',
-      'layout',
-      'directory',
-      ...Object.keys({ ...timingAliases, ...snowflakeDefaults }),
-    ],
-    'warn',
-  )
+  checkOptionNames(options, [
+    'world',
+    'worker',
+    'datacentre',
+    'layout',
+    'directory',
+    ...Object.keys({ ...timingAliases, ...snowflakeDefaults }),
+  ])
   const { world, directory } = options
   const layout = givenLayout(world, options.layout)
   const datacentre = wholeNumber('datacentre', options.datacentre ?? 0, 0, 2 ** layout.datacentreBits - 1)
@@ -243,6 +239,6 @@ export async function openFixedSnowflake(options: FixedSnowflakeOptions): Promis
 }
 
 function givenLayout(world: World, layout: Partial<SnowflakeLayout> = {}): SnowflakeLayout {
-  checkOptionNames(world, layout, Object.keys(defaultLayout), 'warn')
+  checkOptionNames(layout, Object.keys(defaultLayout))
   return layoutOf(layout)
 }

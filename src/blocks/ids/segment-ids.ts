@@ -73,7 +73,7 @@ export class SegmentIds {
 
   constructor(parts: SegmentParts, tag: string, given: SegmentOptions = {}) {
     const options = resolveAliases(given, { maxStepSize: 'stepMax' })
-    checkOptionNames(parts.world, options, Object.keys(segmentDefaults), 'warn')
+    checkOptionNames(options, Object.keys(segmentDefaults))
     this.#parts = parts
     this.tag = tag
     this.#key = `/althing/ids/segments/${keySegment('tag', tag)}`
@@ -124,7 +124,7 @@ export class SegmentIds {
    * @throws `timeout`, `aborted`, `closed`, or `no-space` once the sequence reaches 2^63.
    */
   async nextAsync(options: NextSegmentIdOptions = {}): Promise<bigint> {
-    checkOptionNames(this.#parts.world, options, ['signal', 'timeout'])
+    checkOptionNames(options, ['signal', 'timeout'])
     const timeoutMs = durationArgument('timeout', options.timeout ?? segmentDefaults.timeout)
     const limit = new WaitLimit()
       .endWith(options.signal)

@@ -124,7 +124,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
   }
 
   async nextAsync(options: NextOptions = {}): Promise<bigint> {
-    checkOptionNames(this.#parts.world, options, ['signal', 'timeout'])
+    checkOptionNames(options, ['signal', 'timeout'])
     const { world, timing } = this.#parts
     const timeoutMs = durationArgument('timeout', options.timeout ?? '5s')
     const limit = new WaitLimit()
@@ -151,7 +151,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
   }
 
   async renew(options?: CallOptions): Promise<void> {
-    options = callOptions(this.#parts.world, options)
+    options = callOptions(options)
     // One claim at a time: a second worker id would be held, and never used or freed.
     while (this.#claiming !== undefined) await this.#claiming
     this.#assertOpen()

@@ -74,7 +74,7 @@ export class LockService extends TurnTaker {
    * ```
    */
   async acquire(name: string, options: AcquireOptions = {}): Promise<Lock> {
-    checkOptionNames(this.world, options, lockNames)
+    checkOptionNames(options, lockNames)
     const request = this.request([lockLine(name, modeOf(options.mode))], options, waitOf(options))
     return await this.#acquire(request, modeOf(options.mode), options.owner)
   }
@@ -89,7 +89,7 @@ export class LockService extends TurnTaker {
    * ```
    */
   async tryAcquire(name: string, options: Omit<AcquireOptions, 'waitTimeout'> = {}): Promise<Lock | null> {
-    checkOptionNames(this.world, options, lockNames)
+    checkOptionNames(options, lockNames)
     const mode = modeOf(options.mode)
     const request = this.request([lockLine(name, mode)], options, 0)
     return await orNullIfTaken(async () => {
@@ -109,7 +109,7 @@ export class LockService extends TurnTaker {
    * ```
    */
   async acquireAll(names: readonly string[], options: AcquireAllOptions = {}): Promise<MultiLock> {
-    checkOptionNames(this.world, options, turnNames)
+    checkOptionNames(options, turnNames)
     return await this.#acquireLines(this.request(linesOf(names), options, waitOf(options)))
   }
 
@@ -118,7 +118,7 @@ export class LockService extends TurnTaker {
     names: readonly string[],
     options: Omit<AcquireAllOptions, 'waitTimeout'> = {},
   ): Promise<MultiLock | null> {
-    checkOptionNames(this.world, options, turnNames)
+    checkOptionNames(options, turnNames)
     const request = this.request(linesOf(names), options, 0)
     return await orNullIfTaken(async () =>
       (await this.#isTaken(request)) ? null : await this.#acquireLines(request),
@@ -149,7 +149,7 @@ export class LockService extends TurnTaker {
 
   /** Returns a lock's holders and waiters, with their notes and lease times. */
   async explain(name: string, options: CallOptions = {}): Promise<LockExplanation> {
-    options = callOptions(this.world, options)
+    options = callOptions(options)
     this.assertOpen()
     return await this.#overview.explain(name, options)
   }
@@ -157,7 +157,7 @@ export class LockService extends TurnTaker {
   /** Lists the locks that have holders or waiters, sorted by name. */
   list(options: CallOptions = {}): Listing<LockExplanation> {
     return listing(async () => {
-      options = callOptions(this.world, options)
+      options = callOptions(options)
       this.assertOpen()
       return await this.#overview.list(options)
     })
@@ -170,7 +170,7 @@ export class LockService extends TurnTaker {
    * there are several readers and no `token`.
    */
   async forceRelease(name: string, options: ForceReleaseOptions): Promise<ForcedLockRelease> {
-    checkOptionNames(this.world, options, ['by', 'reason', 'token'])
+    checkOptionNames(options, ['by', 'reason', 'token'])
     this.assertOpen()
     return await this.#overview.forceRelease(name, options)
   }

@@ -74,17 +74,17 @@ export class MultiLockHandle implements MultiLock {
   }
 
   guard(operations: EndWrites): TxnRequest {
-    const { compare, then } = endTxn(this.#world, operations)
+    const { compare, then } = endTxn(operations)
     return { compare: [...this.fences.map(fenceCompare), ...compare], then }
   }
 
   async txn(request: TxnRequest, options?: CallOptions): Promise<TxnReply> {
-    options = callOptions(this.#world, options)
+    options = callOptions(options)
     if (this.lost.aborted) throw this.lost.reason
     const ended = this.fences.find((_, i) => this.#isReleased || this.#holds[i]?.isHeld !== true)
     if (ended !== undefined) throw staleToken(ended)
     await assertSameStore(request, this.fences[0] as Fence, this.#store, options)
-    return await fencedTxn(this.#store, this.fences, userTxn(this.#world, request), options)
+    return await fencedTxn(this.#store, this.fences, userTxn(request), options)
   }
 
   async release(): Promise<void> {

@@ -54,12 +54,7 @@ export async function openDatagramTransport(
   { datagrams, random, compatibility }: Setting & { readonly datagrams: Datagrams; readonly random: Random },
   options: DatagramTransportOptions,
 ): Promise<MembershipTransport> {
-  checkOptionNames(
-    { compatibility },
-    options,
-    ['listen', 'advertise', 'group', 'secret', 'isInsecure'],
-    'warn',
-  )
+  checkOptionNames(options, ['listen', 'advertise', 'group', 'secret', 'isInsecure'])
   const seal = createSeal(random, options)
   const socket = await datagrams.bind(options.listen)
   return new DatagramTransport(socket, seal, options.advertise)

@@ -108,22 +108,17 @@ export class Membership {
    * Starts a group of one; call {@link join} to find others. Throws `invalid-argument` for invalid options.
    */
   constructor({ world, transport }: MembershipDependencies, options: MembershipOptions) {
-    checkOptionNames(
-      world,
-      options,
-      [
-        'id',
-        'tags',
-        'probeInterval',
-        'probeTimeout',
-        'suspicionAlpha',
-        'indirectProbes',
-        'forgetAfter',
-        'maxMembers',
-        'membersMax',
-      ],
-      'warn',
-    )
+    checkOptionNames(options, [
+      'id',
+      'tags',
+      'probeInterval',
+      'probeTimeout',
+      'suspicionAlpha',
+      'indirectProbes',
+      'forgetAfter',
+      'maxMembers',
+      'membersMax',
+    ])
     this.#world = world
     this.#transport = transport
     const probeIntervalMs = durationArgument('probeInterval', options.probeInterval ?? 1_000)
@@ -194,7 +189,7 @@ export class Membership {
    * gets a `resync` with the full list.
    */
   changes(options: { readonly signal?: AbortSignal } = {}): AsyncIterableIterator<MembershipChange> {
-    checkOptionNames(this.#world, options, ['signal'])
+    checkOptionNames(options, ['signal'])
     return this.#feed.read(options.signal)
   }
 
@@ -206,7 +201,7 @@ export class Membership {
    * and closes if an older live process has the same `id`.
    */
   async join(addresses: readonly string[], options: WaitOptions = {}): Promise<void> {
-    checkOptionNames(this.#world, options, ['timeout', 'signal'])
+    checkOptionNames(options, ['timeout', 'signal'])
     const { timeout = waitMsDefault, signal } = options
     this.#assertOpen()
     if (typeof addresses === 'string') throw invalidArgument('addresses', addresses, 'a list')

@@ -3,7 +3,7 @@ import { untilAborted } from '../../core/contracts/waiting.ts'
 import { equalBytes, bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { KeyValue, Operation, ReadOptions, Store } from '../../core/contracts/store.ts'
-import { type Codec, jsonCodec, codecFor } from '../../core/store/codecs.ts'
+import { type Codec, jsonCodec } from '../../core/store/codecs.ts'
 import { compareAndWrite, type WriteOptions } from '../../core/block/compare-and-write.ts'
 import type { DateSetting } from '../../core/contracts/values.ts'
 import { callOptions, checkOptionNames, readNames, writeNames } from '../../core/contracts/call-options.ts'
@@ -63,7 +63,7 @@ export class AtomicValue<T> {
     this.name = context.name
     this.#context = context
     this.#world = context.world ?? {}
-    this.#codec = options.codec ?? (codecFor(this.#world, jsonCodec) as Codec<T>)
+    this.#codec = options.codec ?? (jsonCodec as Codec<T>)
     this.#comparable = options.codec === undefined ? unmarked : (bytes) => bytes
     this.#schema = options.schema
   }
@@ -78,7 +78,7 @@ export class AtomicValue<T> {
 
   /** Like {@link get}, but also returns the revision, for {@link setIfRevision}. */
   async state(options?: ReadOptions): Promise<AtomicState<T> | undefined> {
-    options = callOptions(this.#world, options, readNames)
+    options = callOptions(options, readNames)
     const { store, key } = this.#context
     this.#context.assertOpen()
     const kv = (await store.range({ key }, options)).kvs[0]
@@ -130,7 +130,7 @@ export class AtomicValue<T> {
    * @throws `conflict` after 100 attempts.
    */
   async update(change: (current: T | undefined) => T | Promise<T>, options: WriteOptions = {}): Promise<T> {
-    options = callOptions(this.#world, options, writeNames)
+    options = callOptions(options, writeNames)
     const { store, key } = this.#context
     return await withTurn(store, async (turn) => {
       for (let attempt = 0; attempt < updatesMax; attempt++) {
@@ -166,7 +166,7 @@ export class AtomicValue<T> {
    * value cannot be decoded or validated.
    */
   async *changes(options: { readonly signal?: AbortSignal } = {}): AsyncIterable<AtomicState<T> | undefined> {
-    checkOptionNames(this.#world, options, ['signal'])
+    checkOptionNames(options, ['signal'])
     for await (const kv of this.#context.follow((found) => ({ found }), options.signal)) {
       const { found } = kv
       yield found === undefined ? undefined : { value: await this.#read(found), revision: found.modRevision }
@@ -177,7 +177,7 @@ export class AtomicValue<T> {
     change: (found: KeyValue | undefined) => { readonly write?: Operation; readonly result: R },
     options: WriteOptions = {},
   ): Promise<{ readonly result: R; readonly revision: number }> {
-    options = callOptions(this.#world, options, writeNames)
+    options = callOptions(options, writeNames)
     const { store, key } = this.#context
     this.#context.assertOpen()
     return await compareAndWrite(store, key, change, options)

@@ -26,7 +26,7 @@ export class Atomics extends Service {
    * ```
    */
   value<T = unknown>(name: string, options: AtomicOptions<T> = {}): AtomicValue<T> {
-    checkOptionNames(this.world, options, ['codec', 'schema'])
+    checkOptionNames(options, ['codec', 'schema'])
     const key = `/althing/atomics/${keySegment('name', name)}`
     return new AtomicValue<T>(
       {

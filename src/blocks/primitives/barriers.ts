@@ -89,7 +89,7 @@ export class Barriers extends Service {
   async enter(name: string, options: BarrierOptions): Promise<DoubleBarrier> {
     const { passage, gathering, lease } = await this.#gather(name, true, options)
     const leave = async (wait: WaitOptions = {}): Promise<void> => {
-      checkOptionNames(this.world, wait, ['waitTimeout', 'signal'])
+      checkOptionNames(wait, ['waitTimeout', 'signal'])
       this.held.delete(stay)
       const limit = waitLimit(this.world, `leaving barrier "${name}"`, wait, this.closing)
       try {
@@ -118,7 +118,7 @@ export class Barriers extends Service {
     isDouble: boolean,
     options: BarrierOptions,
   ): Promise<{ readonly passage: Passage; readonly gathering: Gathering; readonly lease: KeptLease }> {
-    checkOptionNames(this.world, options, ['parties', 'ttl', 'waitTimeout', 'signal'])
+    checkOptionNames(options, ['parties', 'ttl', 'waitTimeout', 'signal'])
     const parties = wholeNumber('parties', options.parties, 1, partiesMax)
     const ttlMs = leaseTtlMs('ttl', options.ttl ?? barrierDefaults.ttl)
     const what = `barrier "${name}"`

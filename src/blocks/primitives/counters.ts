@@ -51,7 +51,7 @@ export class Counters extends Service {
 
   /** Returns the counter's value, or 0 if it was never written. */
   async get(name: string, options?: ReadOptions): Promise<bigint> {
-    options = callOptions(this.world, options, readNames)
+    options = callOptions(options, readNames)
     const key = counterKey(name)
     this.assertOpen()
     return valueOf((await this.store.range({ key }, options)).kvs[0])
@@ -69,7 +69,7 @@ export class Counters extends Service {
    * ```
    */
   async add(name: string, delta: bigint | number = 1n, options: WriteOptions = {}): Promise<bigint> {
-    options = callOptions(this.world, options, writeNames)
+    options = callOptions(options, writeNames)
     const key = counterKey(name)
     const by = integer('delta', delta)
     warnOfIgnoredOption('counters.add', options)
@@ -86,7 +86,7 @@ export class Counters extends Service {
    * Sets the counter and returns its previous value. Throws `invalid-argument` unless it is a 64-bit integer.
    */
   async set(name: string, value: bigint | number, options: WriteOptions = {}): Promise<bigint> {
-    options = callOptions(this.world, options, writeNames)
+    options = callOptions(options, writeNames)
     const key = counterKey(name)
     const next = inRange('value', integer('value', value))
     this.assertOpen()
@@ -101,7 +101,7 @@ export class Counters extends Service {
     next: bigint | number,
     options: WriteOptions = {},
   ): Promise<boolean> {
-    options = callOptions(this.world, options, writeNames)
+    options = callOptions(options, writeNames)
     const key = counterKey(name)
     const from = inRange('expected', integer('expected', expected))
     const to = inRange('next', integer('next', next))
@@ -113,7 +113,7 @@ export class Counters extends Service {
 
   /** Deletes the counter, which resets it to 0. Returns `false` if it did not exist. */
   async delete(name: string, options?: WriteOptions): Promise<boolean> {
-    options = callOptions(this.world, options, writeNames)
+    options = callOptions(options, writeNames)
     const key = counterKey(name)
     this.assertOpen()
     const reply = await writeTxn(this.store, { then: [{ op: 'delete', key }] }, options)
@@ -126,7 +126,7 @@ export class Counters extends Service {
    * skips to the latest.
    */
   changes(name: string, options: { readonly signal?: AbortSignal } = {}): AsyncIterable<bigint> {
-    checkOptionNames(this.world, options, ['signal'])
+    checkOptionNames(options, ['signal'])
     return this.follow(counterKey(name), valueOf, options.signal)
   }
 

@@ -69,7 +69,7 @@ export class Latches extends Service {
    * ```
    */
   async create(name: string, count: number, options: CreateLatchOptions = {}): Promise<boolean> {
-    options = callOptions(this.world, options, ['keepFor', ...writeNames])
+    options = callOptions(options, ['keepFor', ...writeNames])
     const { keepFor, ...call } = options
     const key = latchKey(name)
     wholeNumber('count', count, 1, countMax)
@@ -99,7 +99,7 @@ export class Latches extends Service {
    * @throws `not-found` if the latch does not exist, or `stale-token` if the `fence` is no longer valid.
    */
   async countDown(name: string, options: CountDownOptions = {}): Promise<number> {
-    options = callOptions(this.world, options, ['by', 'party', ...writeNames])
+    options = callOptions(options, ['by', 'party', ...writeNames])
     const { by = 1, party, ...write } = options
     const key = latchKey(name)
     wholeNumber('by', by, 1, countMax)
@@ -115,7 +115,7 @@ export class Latches extends Service {
 
   /** Returns the latch's remaining and initial counts. Throws `not-found` if it does not exist. */
   async state(name: string, options?: ReadOptions): Promise<LatchState> {
-    options = callOptions(this.world, options, readNames)
+    options = callOptions(options, readNames)
     const key = latchKey(name)
     this.assertOpen()
     return latchOf(name, (await this.store.range({ key }, options)).kvs[0])
@@ -126,7 +126,7 @@ export class Latches extends Service {
    * @throws `not-found` if the latch is missing or gets deleted; also `timeout`, `aborted` or `closed`.
    */
   async wait(name: string, options: WaitOptions = {}): Promise<void> {
-    checkOptionNames(this.world, options, ['waitTimeout', 'signal'])
+    checkOptionNames(options, ['waitTimeout', 'signal'])
     const limit = waitLimit(this.world, `the wait for latch "${name}"`, options, this.closing)
     try {
       limit.throwIfEnded()
@@ -144,14 +144,14 @@ export class Latches extends Service {
     name: string,
     options: { readonly signal?: AbortSignal } = {},
   ): AsyncIterable<LatchState | undefined> {
-    checkOptionNames(this.world, options, ['signal'])
+    checkOptionNames(options, ['signal'])
     const read = (kv: KeyValue | undefined) => (kv === undefined ? undefined : decode(kv))
     return this.follow(latchKey(name), read, options.signal)
   }
 
   /** Deletes the latch and its record of parties. Returns `false` if it did not exist. */
   async delete(name: string, options?: WriteOptions): Promise<boolean> {
-    options = callOptions(this.world, options, writeNames)
+    options = callOptions(options, writeNames)
     const key = latchKey(name)
     this.assertOpen()
     const reply = await writeTxn(

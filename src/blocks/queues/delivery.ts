@@ -1,5 +1,5 @@
 import { type WorkWait, workWait } from '../../core/admission/work-wait.ts'
-import { dialectOf } from '../../core/contracts/values.ts'
+import { valueDialects } from '../../core/contracts/values.ts'
 import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
@@ -194,10 +194,7 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
   }
 
   readonly update: Delivery<Payload>['update'] = async (data) => {
-    const body = jobBody(
-      this.header,
-      dataText(checkLoss(this.#link.world, 'data', data), 'data', dialectOf(this.#link.world)),
-    )
+    const body = jobBody(this.header, dataText(checkLoss('data', data), 'data', valueDialects.internal))
     assertFits('data', Buffer.byteLength(body), limitsOf(this.#link.store.capabilities))
     // On PostgreSQL, a changed job needs a note to complete in an older snapshot: see `noted-deliveries.ts`.
     await this.#claim.change((job) => ({ change: { ...unchanged(job), body, note: job.note || '{}' } }))
@@ -211,11 +208,11 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
   }
 
   readonly txn = async (request: TxnRequest, options?: CallOptions): Promise<TxnReply> => {
-    options = callOptions(this.#link.world, options)
+    options = callOptions(options)
     this.#claim.silentSinceMs = undefined
     const check = assertSameStore(request, this.fence, this.#link.store, options)
     if (check !== undefined) await check
-    return await fencedTxn(this.#link.store, this.fence, userTxn(this.#link.world, request), options)
+    return await fencedTxn(this.#link.store, this.fence, userTxn(request), options)
   }
 
   readonly complete = async (transaction: SqlTransaction, result?: unknown): Promise<void> => {
@@ -229,8 +226,8 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
 
   readonly atEnd = (writes: EndWrites, compare: readonly Compare[] = []): void => {
     if (this.staged !== undefined) throw refusal('invalid-argument', twoEnds)
-    const request = endTxn(this.#link.world, writes)
-    this.compare.push(...request.compare, ...endTxn(this.#link.world, { compare }).compare)
+    const request = endTxn(writes)
+    this.compare.push(...request.compare, ...endTxn({ compare }).compare)
     this.operations.push(...request.then)
     const check = assertSameStore(writes, this.fence, this.#link.store)
     if (check !== undefined) this.checks.push(check)

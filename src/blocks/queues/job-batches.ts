@@ -80,7 +80,7 @@ export class JobBatches<Payload> {
   /** Throws `invalid-argument`. */
   constructor(world: World, handler: BatchHandler<Payload>, options: JobBatchOptions) {
     if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
-    checkOptionNames(world, options, ['size', 'wait', 'concurrency', 'timeout', 'replace'], 'refuse')
+    checkOptionNames(options, ['size', 'wait', 'concurrency', 'timeout', 'replace'])
     const { size, wait, concurrency, timeout } = withDefaults({ size: 100, wait: 0, concurrency: 1 }, options)
     this.#world = world
     this.#handler = inHandlerContext(world, handler)
@@ -192,7 +192,7 @@ export class JobBatches<Payload> {
     }
     try {
       const work = () => asAttempt({ signal }, () => this.#handler([...jobs], { signal }))
-      unlessFailedResponse(this.#world, await withinScope(timeoutMs ? scope : undefined, work))
+      unlessFailedResponse(await withinScope(timeoutMs ? scope : undefined, work))
       return { result: undefined }
     } catch (error) {
       return { error }

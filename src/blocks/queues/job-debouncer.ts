@@ -53,7 +53,7 @@ const turnsOfLinks = new WeakMap<QueueLink, Map<string, Turn>>()
 /** Throws `invalid-argument`. */
 export function debounceRule(world: World, id: string, given: DebounceOptions): Rule & { job: JobOptions } {
   const known = [...optionNames, ...sendOptionNames, ...writeNames]
-  const { delay, maxDelay, ...job } = callOptions(world, { ...given }, known, 'refuse')
+  const { delay, maxDelay, ...job } = callOptions({ ...given }, known)
   const delayMs = durationArgument('delay', delay)
   const maxDelayMs = maxDelay === undefined ? Infinity : durationArgument('maxDelay', maxDelay, delayMs)
   const { signal, timeoutMs, fence } = job

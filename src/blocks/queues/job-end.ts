@@ -2,7 +2,7 @@ import { deleteKey, putJson } from '../../core/block/key-operations.ts'
 import { keeps } from '../../core/contracts/compatibility.ts'
 import type { JobChange, StoredJob } from '../../core/contracts/job-store.ts'
 import { limitsOf, type Operation } from '../../core/contracts/store.ts'
-import { resultJson, dialectOf } from '../../core/contracts/values.ts'
+import { resultJson, valueDialects } from '../../core/contracts/values.ts'
 import { reject, type RetryWish } from '../../core/retries/retry-errors.ts'
 import { decideRetry } from '../../core/retries/retry-policy.ts'
 import { noticeWrites } from './endings.ts'
@@ -36,7 +36,7 @@ export function hasEnded({ state }: Pick<StoredJob, 'state'>): boolean {
 export function resultText(result: unknown, { store, world }: QueueLink): string {
   if (result === undefined) return ''
   try {
-    const text = resultJson('result', result, dialectOf(world))
+    const text = resultJson('result', result, valueDialects.internal)
     assertFits('result', Buffer.byteLength(text), limitsOf(store.capabilities))
     return text
   } catch (error) {

@@ -4,7 +4,7 @@ import type { World } from '../../core/contracts/world.ts'
 import { withWish } from '../../core/retries/retry-errors.ts'
 import type { JobFailure } from './job-record.ts'
 import { wishFor } from '../../core/retries/judge-failure.ts'
-import { causeField } from '../../core/retries/stored-error.ts'
+import { storedError } from '../../core/retries/stored-error.ts'
 
 export { reject, retryAfter, wishOf } from '../../core/retries/retry-errors.ts'
 
@@ -14,12 +14,12 @@ export function expired(ttlMs: number): Error {
 }
 
 export function failureFrom(error: unknown, worker: string, world: World): JobFailure {
-  const { reason = isAlthingError(error, 'timeout') ? 'timeout' : 'failed' } = wishFor(world, error)
+  const { reason = isAlthingError(error, 'timeout') ? 'timeout' : 'failed' } = wishFor(error)
   return {
     reason,
     message: errorText(error).slice(0, 2_000),
     stack: stackOf(error, world),
     worker,
-    ...causeField(world, error),
+    cause: storedError(error),
   }
 }

@@ -1,4 +1,4 @@
-import { dialectOf } from '../../core/contracts/values.ts'
+import { valueDialects } from '../../core/contracts/values.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { counted } from '../../core/base/counted.ts'
 import { deleteKey } from '../../core/block/key-operations.ts'
@@ -105,7 +105,7 @@ export class QueueOverview {
   /** Lists all queues with their job counts and rates. */
   list(options: CallOptions = {}): Listing<QueueSummary> {
     return listing(async () => {
-      const call = callOptions(this.#world, options)
+      const call = callOptions(options)
       return await this.#using((links) => readEachQueue(links, call, (link) => summaryOf(link, call)))
     })
   }
@@ -113,7 +113,7 @@ export class QueueOverview {
   /** Lists a queue's jobs. `await` gives one page, and `for await` gives every job. */
   jobs(queue: string, options: CallOptions & Partial<JobFilter> = {}): Listing<JobSummary, JobPage> {
     const read = async (cursor = options.cursor): Promise<JobPage> => {
-      const filter = callOptions(this.#world, options, filterNames)
+      const filter = callOptions(options, filterNames)
       return await this.#on(queue, filter, async (link, call) => {
         const page = await finderOf(link)(link, { ...filter, cursor }, call)
         if (page.jobs.length === 0) await assertKnown(link, call)
@@ -129,13 +129,13 @@ export class QueueOverview {
 
   /** Returns a job with its payload and result. Rejects with `not-found` if it is unknown. */
   async job(queue: string, id: string, options: CallOptions = {}): Promise<JobDetails> {
-    options = callOptions(this.#world, options)
+    options = callOptions(options)
     return await this.#on(queue, options, (link, call) => knownJob(link, id, call))
   }
 
   /** Cancels a job. Returns false if it has already ended, and rejects with `not-found` if it is unknown. */
   async cancel(queue: string, id: string, options: WriteOptions = {}): Promise<boolean> {
-    options = callOptions(this.#world, options, writeNames)
+    options = callOptions(options, writeNames)
     const isPlain = (options.fence ?? options.signal ?? options.timeoutMs) === undefined
     const burst = isPlain ? this.#joinBurst(queue, id) : undefined
     if (burst !== undefined && (await burst).delete(id)) return true
@@ -153,7 +153,7 @@ export class QueueOverview {
     start: { readonly notBeforeMs?: number | undefined; readonly delayMs?: number | undefined },
     options: CallOptions = {},
   ): Promise<boolean> {
-    options = callOptions(this.#world, options, writeNames)
+    options = callOptions(options, writeNames)
     const moving: Change = ({ world }, job) => {
       if (job.state === 'active' || hasEnded(job)) return undefined
       const header = { ...headerIn(job.body), ...start }
@@ -172,13 +172,13 @@ export class QueueOverview {
 
   /** Pauses or resumes a queue for all workers. */
   async setPaused(queue: string, isPaused: boolean, options?: CallOptions): Promise<void> {
-    options = callOptions(this.#world, options, writeNames)
+    options = callOptions(options, writeNames)
     return await this.#using((links) => setPaused(links.to(queue), isPaused, options))
   }
 
   /** Retries jobs from the dead-letter queue with their attempts reset, and returns their ids. */
   async replay(queue: string, options: ReplayOptions): Promise<readonly string[]> {
-    options = callOptions(this.#world, options, replayNames)
+    options = callOptions(options, replayNames)
     const { perSecond, data, id } = options
     if (data !== undefined && id === undefined)
       throw refusal('invalid-argument', 'data can be replaced for one job only: pass its id too')
@@ -203,7 +203,7 @@ export class QueueOverview {
   /** The same call. Programs for 0.5 derive their types from this signature. */
   purge(queue: string, options: EarlierPurgeOptions): Promise<readonly string[]>
   async purge(queue: string, given: EarlierPurgeOptions): Promise<readonly string[]> {
-    const options = callOptions(this.#world, given as PurgeOptions, [...selectionNames, 'state'])
+    const options = callOptions(given as PurgeOptions, [...selectionNames, 'state'])
     const { state = 'dead', signal, fence } = options
     checkOneOf('state', state, jobStates)
     return await this.#on(queue, options, async (link) => {
@@ -229,7 +229,7 @@ export class QueueOverview {
    * @throws `conflict` if it has workers, or such jobs without `force`, and `not-found` if it is unknown.
    */
   async remove(queue: string, options: CallOptions & { readonly force?: boolean } = {}): Promise<void> {
-    const { force = false, ...rest } = callOptions(this.#world, options, ['force', ...callNames], 'refuse')
+    const { force = false, ...rest } = callOptions(options, ['force', ...callNames])
     if (typeof force !== 'boolean') throw invalidArgument('force', force, 'true or false')
     await this.#on(queue, rest, async (link, call) => {
       const assertIdle = async (mayHaveJobs: boolean): Promise<void> => {
@@ -269,7 +269,7 @@ export class QueueOverview {
 
   /** Rejects with `not-found` unless the queue has a job, a worker or a setting. */
   async assertKnown(queue: string, options: CallOptions = {}): Promise<void> {
-    options = callOptions(this.#world, options)
+    options = callOptions(options)
     return await this.#using((links) => assertKnown(links.to(queue), options))
   }
 
@@ -350,7 +350,7 @@ function revival(link: QueueLink, dead: StoredJob, data: unknown, delayMs: numbe
     header,
     data === undefined
       ? dataTextIn(dead.body)
-      : dataText(checkLoss(link.world, 'data', data), 'data', dialectOf(link.world)),
+      : dataText(checkLoss('data', data), 'data', valueDialects.internal),
   )
   if (data !== undefined) assertFits('data', Buffer.byteLength(body), limitsOf(link.store.capabilities))
   const { job, then } = additionOf(link.keys, id, body, atMs, true, header)

@@ -140,7 +140,7 @@ export class QueueService extends Service {
 
   /** Moves messages between a queue here and another broker, until it is closed. Resolves once both sides are connected. */
   async bridge(options: BridgeOptions): Promise<Bridge> {
-    checkOptionNames(this.world, options, ['from', 'to', 'concurrency', 'signal'])
+    checkOptionNames(options, ['from', 'to', 'concurrency', 'signal'])
     return await this.whileOpen(options.signal, async (signal) => {
       try {
         const bridge = await openBridge({ ...options, signal, world: this.world })

@@ -7,7 +7,7 @@ import { withDefaults } from '../../core/base/with-defaults.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { QueueLimits, Rate } from '../../core/contracts/job-store.ts'
 import type { BackoffOption } from '../../core/retries/retry-policy.ts'
-import { checkOptionNames, type Setting, newOption } from '../../core/contracts/call-options.ts'
+import { checkOptionNames, type Setting } from '../../core/contracts/call-options.ts'
 import type { Lenient } from '../../core/base/lenient.ts'
 
 /** A rate limit over a sliding window. */
@@ -73,14 +73,14 @@ const most = 1_000_000
 /** Checked, with the defaults. Throws `invalid-argument`. */
 export function queueSettings(options: QueueSettingsOptions = {}, setting: Setting = {}): QueueSettings {
   const { concurrency, rate, perKey, attempts } = withDefaults({ attempts: 3 }, options)
-  checkOptionNames(setting, perKey ?? {}, ['concurrency', 'rate'], 'warn')
-  for (const each of [rate, perKey?.rate]) checkOptionNames(setting, each, ['max', 'per'])
-  checkOptionNames(setting, options.results ?? {}, ['for', 'max', 'most', 'data'], 'warn')
+  checkOptionNames(perKey ?? {}, ['concurrency', 'rate'])
+  for (const each of [rate, perKey?.rate]) checkOptionNames(each, ['max', 'per'])
+  checkOptionNames(options.results ?? {}, ['for', 'max', 'most', 'data'])
   // Without a setting, 0.5 ignored this name.
-  const data: unknown = newOption(setting, 'results.data', options.results?.data)
+  const data: unknown = options.results?.data
   if (typeof data !== 'boolean' && data !== undefined)
     throw invalidArgument('results.data', data, 'true or false')
-  const keepFor = newOption(setting, 'keepFor', options.keepFor)
+  const keepFor = options.keepFor
   const results = withDefaults(
     { for: '1h', most: 1_000 },
     resolveAliases(options.results, { max: 'most' }) ?? {},
@@ -110,7 +110,7 @@ export function queueSettings(options: QueueSettingsOptions = {}, setting: Setti
 
 /** Jobs and steps were released with a warning for unknown fields, where other blocks throw. */
 export function backoffFrom(options: BackoffOption = {}, setting: Setting = {}): BackoffRange {
-  checkOptionNames(setting, options, ['first', 'max', 'most'], 'warn')
+  checkOptionNames(options, ['first', 'max', 'most'])
   const { first, most } = withDefaults({ first: '1s', most: '1h' }, resolveAliases(options, { max: 'most' }))
   const minMs = durationArgument('backoff.first', first)
   return { minMs, maxMs: Math.max(minMs, durationArgument(`backoff.${maxName(options)}`, most)) }

@@ -1,6 +1,6 @@
 import { type Ending, type EndingHook, ownershipIn, workPorts } from '../../core/block/owned-work.ts'
 import { awaitingPendingStarts, reachingPendingStarts } from '../../core/block/pending-starts.ts'
-import { dialectFor, dialectOf } from '../../core/contracts/values.ts'
+import { valueDialects } from '../../core/contracts/values.ts'
 import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { keeps } from '../../core/contracts/compatibility.ts'
 import { inHandlerContext } from '../../core/block/handler-context.ts'
@@ -56,13 +56,7 @@ import {
 } from './repeats.ts'
 import { missedRule } from './missed-repeats.ts'
 import type { JobHandler, JobWorker, WorkerOptions } from './worker.ts'
-import {
-  callNames,
-  callOptions,
-  checkOptionNames,
-  newOption,
-  writeNames,
-} from '../../core/contracts/call-options.ts'
+import { callNames, callOptions, checkOptionNames, writeNames } from '../../core/contracts/call-options.ts'
 import { type Listing, listing, pagedListing } from '../../core/contracts/listing.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { type JobFilter, type JobSummary } from './job-finder.ts'
@@ -209,7 +203,7 @@ export class Queue<Payload = unknown, Result = unknown> {
   constructor(parts: QueueParts, given: QueueOptions<Payload>) {
     const options = resolveAliases(given, { maxJobs: 'jobsMax' })
     this.#world = parts.link.world
-    checkOptionNames(this.#world, options, queueOptionNames, 'warn')
+    checkOptionNames(options, queueOptionNames)
     const { jobsMax = keeps(parts.link.world, 'jobs-max') ? 10_000 : undefined, waitTimeout } = withDefaults(
       { waitTimeout: '5s' },
       options,
@@ -274,7 +268,7 @@ export class Queue<Payload = unknown, Result = unknown> {
     jobs: readonly (JobOptions & { readonly data: Payload })[],
     call: WriteOptions & InTransaction = {},
   ): Promise<readonly AddedJob<Result>[]> {
-    call = callOptions(this.#world, call, ['transaction', ...writeNames], 'warn')
+    call = callOptions(call, ['transaction', ...writeNames])
     const { signal, timeoutMs, transaction } = call
     const fences = [
       ...new Set([call, ...jobs].flatMap(({ fence }) => (fence === undefined ? [] : fencesOf(fence)))),
@@ -338,7 +332,7 @@ export class Queue<Payload = unknown, Result = unknown> {
   }
 
   #prepared({ text, typed }: Encoded, options: JobOptions, isOneOfMany = false): Addition {
-    checkOptionNames(this.#world, options, jobOptionNames, 'warn')
+    checkOptionNames(options, jobOptionNames)
     const { keys, store, world } = this.#parts.link
     const atMs = world.clock.wallMs()
     const id = options.id === undefined ? this.#parts.newId() : keySegment('id', options.id)
@@ -387,9 +381,9 @@ export class Queue<Payload = unknown, Result = unknown> {
    */
   async repeat(id: string, data: Payload, options: RepeatOption & JobOptions): Promise<void> {
     this.#assertOpen()
-    checkOptionNames(this.#world, options, [...repeatOptionNames, ...jobOptionNames], 'warn')
+    checkOptionNames(options, [...repeatOptionNames, ...jobOptionNames])
     const { standalone = false } = options
-    if (typeof standalone !== 'boolean' && newOption(this.#world, 'standalone', standalone) !== undefined)
+    if (typeof standalone !== 'boolean' && standalone !== undefined)
       throw invalidArgument('standalone', standalone, 'true or false')
     warnOfIgnoredOption('queue.repeat', options, 'id')
     const { keys, store, world } = this.#parts.link
@@ -409,7 +403,7 @@ export class Queue<Payload = unknown, Result = unknown> {
     const key = keys.of('repeats', keySegment('id', id))
     // Release 0.5 ignored these names here. It had no schedules of workflows.
     const read = (name: 'missed' | 'maxMissed'): unknown =>
-      isOfWorkflow(keys.name) ? options[name] : newOption(world, name, options[name])
+      isOfWorkflow(keys.name) ? options[name] : options[name]
     const { cron, timeZone, every } = options
     const schedule: RepeatOption = {
       cron,
@@ -432,7 +426,7 @@ export class Queue<Payload = unknown, Result = unknown> {
 
   /** Removes a schedule, and returns whether it existed. Jobs that it already added remain. */
   async stopRepeating(id: string, options?: WriteOptions): Promise<boolean> {
-    options = callOptions(this.#world, options, writeNames)
+    options = callOptions(options, writeNames)
     this.#assertOpen()
     warnOfIgnoredOption('queue.stopRepeating', options)
     const { keys, store } = this.#parts.link
@@ -446,11 +440,7 @@ export class Queue<Payload = unknown, Result = unknown> {
   repeats(options?: CallOptions): Listing<RepeatedJob> {
     return listing(async () => {
       this.#assertOpen()
-      return await listRepeats(
-        this.#parts.link.store,
-        this.#parts.link.keys,
-        callOptions(this.#world, options),
-      )
+      return await listRepeats(this.#parts.link.store, this.#parts.link.keys, callOptions(options))
     })
   }
 
@@ -470,7 +460,7 @@ export class Queue<Payload = unknown, Result = unknown> {
   process(handler: JobHandler<Payload>, options: ProcessOptions = {}): JobWorker<Payload> {
     this.#assertOpen()
     if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
-    checkOptionNames(this.#world, options, ['concurrency', 'prefetch', 'timeout', 'replace'], 'warn')
+    checkOptionNames(options, ['concurrency', 'prefetch', 'timeout', 'replace'])
     const { concurrency, prefetch, timeout } = withDefaults({ concurrency: 1, prefetch: 0 }, options)
     return this.#work(inHandlerContext(this.#world, handler), {
       concurrency: wholeNumber('concurrency', concurrency, 1, 10_000),
@@ -520,7 +510,7 @@ export class Queue<Payload = unknown, Result = unknown> {
    * ```
    */
   async receive(options?: ReceiveOptions): Promise<ReceivedJob<Payload, Result> | undefined> {
-    checkOptionNames(this.#world, options, ['timeout', 'signal'])
+    checkOptionNames(options, ['timeout', 'signal'])
     assertResident(this.#world, 'queue.receive()')
     return await this.#whileOpen(options?.signal, (signal) => {
       this.#receiver ??= new Receiver(this.#world, (handler) => this.process(handler, { prefetch: 0 }))
@@ -551,7 +541,7 @@ export class Queue<Payload = unknown, Result = unknown> {
    * ```
    */
   async cancel(id: string, options: WriteOptions = {}): Promise<boolean> {
-    options = callOptions(this.#world, options, writeNames)
+    options = callOptions(options, writeNames)
     this.#assertOpen()
     warnOfIgnoredOption('queue.cancel', options)
     const work = { kind: 'job', name: this.name, id, handle: this } as const
@@ -590,11 +580,7 @@ export class Queue<Payload = unknown, Result = unknown> {
     const { delay, at } = options ?? {}
     if ((delay === undefined) === (at === undefined))
       throw invalidArgument('options', options, 'either { delay } or { at }')
-    const {
-      delay: _,
-      at: __,
-      ...call
-    } = callOptions(this.#world, options, ['delay', 'at', ...writeNames], 'refuse')
+    const { delay: _, at: __, ...call } = callOptions(options, ['delay', 'at', ...writeNames])
     const { notBeforeMs, delayMs } = headerFrom({ delay, at }, this.#world.clock.wallMs())
     const move = () => this.#overview.reschedule(this.name, id, { notBeforeMs, delayMs }, call)
     return await reachingPendingStarts(
@@ -617,7 +603,7 @@ export class Queue<Payload = unknown, Result = unknown> {
    * ```
    */
   async hold(duration: Duration, options: HoldTarget = {}): Promise<void> {
-    options = callOptions(this.#world, options, ['key', ...writeNames], 'refuse')
+    options = callOptions(options, ['key', ...writeNames])
     this.#assertOpen()
     const forMs = durationArgument('duration', duration)
     if (forMs > maxHoldMs)
@@ -627,14 +613,14 @@ export class Queue<Payload = unknown, Result = unknown> {
 
   /** Ends a {@link hold} early. Jobs that it has postponed keep their time, unless others of their key wait behind them. */
   async liftHold(options: HoldTarget = {}): Promise<void> {
-    options = callOptions(this.#world, options, ['key', ...writeNames], 'refuse')
+    options = callOptions(options, ['key', ...writeNames])
     this.#assertOpen()
     await liftHold(this.#parts.link, heldKeyOf(options), options)
   }
 
   /** Stops all workers from starting jobs until {@link resume}. Running jobs continue. */
   async pause(options?: WriteOptions): Promise<void> {
-    options = callOptions(this.#world, options, writeNames)
+    options = callOptions(options, writeNames)
     this.#assertOpen()
     warnOfIgnoredOption('queue.pause', options)
     await this.#overview.setPaused(this.name, true, options)
@@ -642,7 +628,7 @@ export class Queue<Payload = unknown, Result = unknown> {
 
   /** Resumes a paused queue. */
   async resume(options?: WriteOptions): Promise<void> {
-    options = callOptions(this.#world, options, writeNames)
+    options = callOptions(options, writeNames)
     this.#assertOpen()
     warnOfIgnoredOption('queue.resume', options)
     await this.#overview.setPaused(this.name, false, options)
@@ -650,7 +636,7 @@ export class Queue<Payload = unknown, Result = unknown> {
 
   /** Resolves once the queue has no unfinished jobs. */
   async drained(options: Pick<CallOptions, 'signal'> = {}): Promise<void> {
-    checkOptionNames(this.#world, options, ['signal'])
+    checkOptionNames(options, ['signal'])
     const { link } = this.#parts
     await this.#whileOpen(options.signal, async (signal) => {
       while (!(await isEmpty(link, { signal }))) await pause(link.world, lookMs, signal, true)
@@ -666,7 +652,7 @@ export class Queue<Payload = unknown, Result = unknown> {
    * ```
    */
   async replay(options: ReplayOptions = {}): Promise<readonly string[]> {
-    options = callOptions(this.#world, options, replayNames)
+    options = callOptions(options, replayNames)
     this.#assertOpen()
     warnOfIgnoredOption('queue.replay', options)
     return await this.#overview.replay(this.name, options)
@@ -679,12 +665,7 @@ export class Queue<Payload = unknown, Result = unknown> {
     const cursors = new WeakMap<object, string | undefined>()
     const page = async (cursor?: string): Promise<readonly JobSummary[]> => {
       this.#assertOpen()
-      const { limit = 100, ...filter } = callOptions(
-        this.#world,
-        options,
-        ['contains', 'limit', ...callNames],
-        'refuse',
-      )
+      const { limit = 100, ...filter } = callOptions(options, ['contains', 'limit', ...callNames])
       const found = await this.#overview
         .jobs(this.name, { ...filter, limit, cursor, state: 'dead' })
         .catch(ifError('not-found'))
@@ -712,7 +693,7 @@ export class Queue<Payload = unknown, Result = unknown> {
   async #changeDead(action: 'replay' | 'purge', id: string, options: WriteOptions): Promise<boolean> {
     this.#assertOpen()
     const selection = {
-      ...callOptions(this.#world, options, writeNames, 'refuse'),
+      ...callOptions(options, writeNames),
       id: checkedName('id', id),
     }
     const ids = await this.#overview[action](this.name, selection)
@@ -778,8 +759,8 @@ export class Queue<Payload = unknown, Result = unknown> {
     }
     const { type, schema } = this.#options
     const checked = type !== undefined || schema === undefined ? payload : await checkedData(schema, payload)
-    checkLoss(this.#world, 'data', checked)
-    if (type === undefined) return { text: dataText(checked, 'data', dialectOf(this.#world)) }
+    checkLoss('data', checked)
+    if (type === undefined) return { text: dataText(checked, 'data', valueDialects.internal) }
     if (declares) {
       this.#declared ??= declareType(this.#parts.link.store, type)
       await this.#declared.catch((error: unknown) => {
@@ -788,7 +769,7 @@ export class Queue<Payload = unknown, Result = unknown> {
       })
     }
     const { data, ...typed } = await type.encode(payload, this.#world)
-    return { text: dataText(data, 'data', dialectFor(this.#world)), typed }
+    return { text: dataText(data, 'data', valueDialects.internal), typed }
   }
 
   /** Waits while the queue is full. */

@@ -96,7 +96,7 @@ export class Receiver<Payload> {
     const received: ReceivedJob<Payload> = Object.assign(job, {
       ack: endWith,
       nack: (reason, options = {}) => {
-        checkOptionNames(this.#world, options, ['delay', 'counts'])
+        checkOptionNames(options, ['delay', 'counts'])
         return failWith(retryAfter(options.delay, reason, { counts: options.counts }))
       },
       reject: (reason) => failWith(reject(reason)),

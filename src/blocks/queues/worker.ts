@@ -199,7 +199,7 @@ export class JobWorker<Payload = unknown> {
    * cancels only the wait.
    */
   async drain(options: Pick<CallOptions, 'signal'> = {}): Promise<void> {
-    checkOptionNames(this.#link.world, options, ['signal'])
+    checkOptionNames(options, ['signal'])
     if (!this.#isDraining) void this.#loop.drain()
     this.#isDraining = true
     this.#options.batches?.drain()
@@ -454,7 +454,7 @@ export class JobWorker<Payload = unknown> {
     const refused = { maxAttempts: policy.attempts, refusedSinceMs: noteOf(claim.job).refusedSinceMs }
     const wait = policy.isPatient ? refusalWait(world, refusalIn(error), refused) : undefined
     const decide = (job: StoredJob): JobUpdate =>
-      failure(this.#link, job, policy, failed, wait ?? wishFor(world, error))
+      failure(this.#link, job, policy, failed, wait ?? wishFor(error))
     const { change } = decide(claim.job)
     const hint = policy.isPatient && policy.isDefault ? firstFailureHint(delivery.attempt) : {}
     if (wait === undefined)
@@ -508,7 +508,7 @@ export class JobWorker<Payload = unknown> {
       return withinScope(scope, () => asAttempt(delivery, () => this.#handler(delivery)))
     })
     const timed = timeoutMs === undefined ? work : this.#inTime(claim, delivery, Promise.resolve(work))
-    return unlessFailedResponse(this.#link.world, await timed)
+    return unlessFailedResponse(await timed)
   }
 
   async #inTime(claim: Claim, delivery: ActiveDelivery<Payload>, work: Promise<unknown>): Promise<unknown> {

@@ -273,7 +273,7 @@ export class PolicyCall {
   }
 
   #verdict(failure: unknown): Verdict | undefined {
-    return keeps(this.#policy.world, 'failure-rule') ? undefined : judgeFailure(failure, this.#policy.world)
+    return keeps(this.#policy.world, 'failure-rule') ? undefined : judgeFailure(failure)
   }
 
   /** It is worth a retry, but comes from a healthy server. */
@@ -409,7 +409,7 @@ export function usualOptions(world: PolicyWorld): Pick<PolicyState, 'isFailure' 
 }
 
 function mayPass(world: PolicyWorld, failure: unknown, withoutStatus: boolean): boolean {
-  const { action, status } = judgeFailure(failure, world)
+  const { action, status } = judgeFailure(failure)
   return action === 'retry' && (status !== undefined || withoutStatus)
 }
 

@@ -122,7 +122,7 @@ export class Policy {
    */
   run<T>(work: Work<T>, options: RunOptions<T> = {}): Promise<T> {
     try {
-      checkOptionNames(this.#state.world, options, runNames)
+      checkOptionNames(options, runNames)
     } catch (error) {
       return Promise.reject(error)
     }

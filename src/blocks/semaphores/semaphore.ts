@@ -99,7 +99,7 @@ export class SemaphoreService extends TurnTaker {
 
   /** Returns a semaphore's limit, holders and waiters. */
   async explain(name: string, options: CallOptions = {}): Promise<SemaphoreExplanation> {
-    options = callOptions(this.world, options)
+    options = callOptions(options)
     this.assertOpen()
     return await this.#overview.explain(name, options)
   }
@@ -107,7 +107,7 @@ export class SemaphoreService extends TurnTaker {
   /** Lists the semaphores that have holders, waiters or a stored limit, sorted by name. */
   list(options: CallOptions = {}): Listing<SemaphoreExplanation> {
     return listing(async () => {
-      options = callOptions(this.world, options)
+      options = callOptions(options)
       this.assertOpen()
       return await this.#overview.list(options)
     })
@@ -120,7 +120,7 @@ export class SemaphoreService extends TurnTaker {
    * @throws `conflict` if the limit was changed concurrently.
    */
   async setLimit(name: string, limit: number | null, options: SetLimitOptions): Promise<LimitChange> {
-    checkOptionNames(this.world, options, ['by', 'reason'])
+    checkOptionNames(options, ['by', 'reason'])
     this.assertOpen()
     return await this.#overview.setLimit(name, limit, options)
   }
@@ -140,7 +140,7 @@ export class SemaphoreService extends TurnTaker {
    * if there are several holders and no `token`.
    */
   async forceRelease(name: string, options: ForceReleaseOptions): Promise<ForcedPermitRelease> {
-    checkOptionNames(this.world, options, ['by', 'reason', 'token'])
+    checkOptionNames(options, ['by', 'reason', 'token'])
     this.assertOpen()
     return await this.#overview.forceRelease(name, options)
   }
@@ -154,7 +154,7 @@ export class SemaphoreService extends TurnTaker {
   }
 
   #request(name: string, options: PermitOptions, waitTimeoutMs: number): PermitRequest {
-    checkOptionNames(this.world, options, [...turnNames, 'limit', 'permits'])
+    checkOptionNames(options, [...turnNames, 'limit', 'permits'])
     const permits = wholeNumber('permits', options.permits ?? semaphoreDefaults.permits, 1, limitMax)
     const { limit } = options
     if (limit !== undefined) {

@@ -114,7 +114,7 @@ export class LiveSession<State> implements Session<State> {
 
   send(data: unknown): void {
     if (!this.isHere) throw refusal('closed', 'the session is no longer on this worker', { session: this.id })
-    this.#kept.add(checkLoss(this.#keeper.world, 'data', data, true))
+    this.#kept.add(checkLoss('data', data, true))
     if (this.#keeper.isDurable) this.change()
     else this.#release(this.#kept.last)
   }

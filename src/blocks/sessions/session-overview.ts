@@ -46,7 +46,7 @@ export class SessionOverview {
   /** How many sessions of each name workers have now. */
   list(options: CallOptions = {}): Listing<SessionCount> {
     return listing(async () => {
-      options = callOptions(this.#setting, options)
+      options = callOptions(options)
       const counts: SessionCount[] = []
       const { end } = prefixRange(ownersPrefix)
       for (let from: string | undefined = ownersPrefix; from !== undefined; ) {
@@ -72,8 +72,8 @@ export class SessionOverview {
     options?: CallOptions,
   ): Listing<ShownSession> {
     const read = async (after: string | undefined): Promise<readonly ShownSession[]> => {
-      checkOptionNames(this.#setting, page, ['limit', 'after'])
-      options = callOptions(this.#setting, options)
+      checkOptionNames(page, ['limit', 'after'])
+      options = callOptions(options)
       const { key, end } = new SessionKeys(name).owners
       const from = after === undefined ? key : `${key}${after}\u0000`
       const { kvs } = await this.#store.range({ key: from, end, limit: page.limit, skipCount: true }, options)
@@ -103,7 +103,7 @@ export class SessionOverview {
 
   /** Asks a worker to hand over all sessions that it has, over 10 s. It may get new ones. Rejects with `not-found`. */
   async moveAll(name: string, worker: string, options?: CallOptions): Promise<SessionWorker> {
-    options = callOptions(this.#setting, options)
+    options = callOptions(options)
     const workers = await this.workers(name, options)
     const found = workers.find((each) => each.worker === worker)
     if (found === undefined)
@@ -121,7 +121,7 @@ export class SessionOverview {
 
   /** Asks its worker to hand it over: it goes to the worker that its client reaches next. Rejects with `not-found`. */
   async move(name: string, id: string, options?: CallOptions): Promise<ShownSession> {
-    options = callOptions(this.#setting, options)
+    options = callOptions(options)
     const keys = new SessionKeys(name)
     const { kvs } = await this.#store.range({ key: keys.owner(id) }, options)
     const [owner] = kvs

@@ -1,11 +1,10 @@
 import type { ProcessRecord } from '../../core/base/version.ts'
-import { releaseStamp } from '../../core/contracts/compatibility.ts'
 import { anySignal } from '../../core/base/any-signal.ts'
 import { equalBytes, bytesFromText } from '../../core/base/bytes.ts'
 import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
 import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { Compare, KeyValue, Operation, Store, TxnReply, TxnRequest } from '../../core/contracts/store.ts'
-import { resultJson, dialectFor } from '../../core/contracts/values.ts'
+import { resultJson, valueDialects } from '../../core/contracts/values.ts'
 import { retry } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { LeaseShare, SharedLeases } from '../discovery/shared-leases.ts'
@@ -14,6 +13,7 @@ import type { EntryLeases } from '../../core/leases/entry-leases.ts'
 import { randomId } from '../../core/block/names.ts'
 import { followRange } from '../../core/block/range-follower.ts'
 import type { SessionKeys } from './session-keys.ts'
+import { version } from '../../core/base/version.ts'
 
 /** What a session is while no worker has it in memory. */
 export interface SessionRecord {
@@ -199,7 +199,7 @@ export class SessionStore {
     const entry = {
       worker,
       program,
-      ...releaseStamp(world),
+      althing: version,
       user,
       sinceMs: world.clock.wallMs(),
       claim: randomId(world),
@@ -248,7 +248,7 @@ export class SessionStore {
 
 /** Throws `invalid-argument`. */
 function recordBytes(world: World, record: SessionRecord): Uint8Array {
-  return bytesFromText(resultJson('state', record, dialectFor(world, 'lossless')))
+  return bytesFromText(resultJson('state', record, valueDialects.lossless))
 }
 
 /** Such a session must end. From an older record, its client would repeat the same message and fail again, for ever. */

@@ -122,14 +122,14 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   }
 
   accept(socket: WorkerSocket, options: AcceptOptions = {}): void {
-    checkOptionNames(this.world, options, ['user', 'request'])
+    checkOptionNames(options, ['user', 'request'])
     const { user, request } = options
     const opener = openerOf(request)
     const link = new ClientLink(this.world, socket, opener, (frame) => void this.#open(link, frame, user))
   }
 
   async drain(options: DrainOptions = {}): Promise<{ readonly moved: number; readonly lost: number }> {
-    checkOptionNames(this.world, options, ['over'])
+    checkOptionNames(options, ['over'])
     const { over = overMsDefault } = options
     const overMs = durationArgument('over', over)
     this.#isDraining = true

@@ -146,7 +146,7 @@ export class ShardService extends Service implements ShardAdmin {
     work: (admin: ShardAdmin, call: Options & { readonly signal: AbortSignal }) => Promise<T>,
     moreOptions: readonly string[] = [],
   ): Promise<T> {
-    options = callOptions(this.world, options, [...moreOptions, ...callNames], 'refuse')
+    options = callOptions(options, [...moreOptions, ...callNames])
     return await this.whileOpen(options.signal, async (signal) =>
       work(await untilAborted(this.#opened(), signal), { ...options, signal }),
     )

@@ -24,7 +24,7 @@ async function run(althing: Althing, build: Build, options: JobOptions = {}): Pr
   const { topics, streams } = althing
   const schema = z.number().refine(async () => true)
   const pipeline = (flow: Flow) =>
-    build(flow.from(topics.topic<Click>('clicks'), timed)).to(topics.topic<unknown>('results', { schema }))
+    build(flow.from(topics.open<Click>('clicks'), timed)).to(topics.open<unknown>('results', { schema }))
   await (await streams.run('job', pipeline, { until: 'end', partitions: 1, ...options })).done
 }
 
@@ -100,10 +100,10 @@ test('a failed job can be given a dead-letter topic, which also takes what has n
     const { topics, streams } = althing
     await filled(althing, 'clicks', [...clicks, ['joe', -1, 4]])
     const codec = { encode: (text: string) => Buffer.from(text), decode: String }
-    await topics.topic<string>('clicks', { codec }).publish('{')
+    await topics.open<string>('clicks', { codec }).publish('{')
     const build: Build = (stream) => keyed(stream).aggregate('a', sum)
     expect(await failureOf(run(althing, build))).toMatchObject({ code: 'failed' })
-    await run(althing, build, { onError: { deadLetter: topics.topic<DeadLetter>('dead') } })
+    await run(althing, build, { onError: { deadLetter: topics.open<DeadLetter>('dead') } })
     expect(await all(althing, 'results')).toEqual([1, 3])
     expect(await all(althing, 'dead')).toMatchObject([
       { offset: 3, stage: 'from:clicks', error: expect.stringContaining('the time of an event') },

@@ -149,7 +149,7 @@ type Case = typeof cases extends fc.Arbitrary<infer Value> ? Value : never
 
 function topicsOf({ topics }: Althing, given: Case): Topic<Reading>[] {
   return (['one', 'other'] as const).map((name) =>
-    topics.topic<Reading>(name, { partitions: given[name].partitions }),
+    topics.open<Reading>(name, { partitions: given[name].partitions }),
   )
 }
 
@@ -201,7 +201,7 @@ async function runJob(althing: Althing, given: Case, names: readonly string[]): 
         .mapAsync(slowly, { concurrency: 1 })
         .keyBy(isDirect ? undefined : ({ key }) => key),
     ) as [KeyedStream<Reading>, KeyedStream<Reading>]
-    for (const name of names) subjects[name]?.stream(name, one, other, spans).to(topics.topic(name))
+    for (const name of names) subjects[name]?.stream(name, one, other, spans).to(topics.open(name))
   }
   const job = await streams.run('job', pipeline, {
     partitions: given.partitions,
@@ -209,7 +209,7 @@ async function runJob(althing: Althing, given: Case, names: readonly string[]): 
     commitEvery: 60,
     ttl: '1s',
     ordered: mode !== 'batch',
-    onError: { deadLetter: topics.topic<DeadLetter>('dead') },
+    onError: { deadLetter: topics.open<DeadLetter>('dead') },
     ...(mode === 'batch' && { until: 'end' }),
   })
   for (let isOver = false; !isOver; ) {
@@ -242,8 +242,8 @@ async function check(given: Case, names: readonly string[]): Promise<void> {
       topicsOf(althing, given).map(async (topic) => batch.arrived(await contentOf(topic, 8), given.maxDelay)),
     )
     const good = (events: Arrived[]): Arrived[] => events.filter(({ value }) => value !== badValue)
-    const results = await Promise.all(names.map((name) => contentOf(althing.topics.topic<string>(name))))
-    const dead = (await contentOf(althing.topics.topic<DeadLetter>('dead'))).flat()
+    const results = await Promise.all(names.map((name) => contentOf(althing.topics.open<string>(name))))
+    const dead = (await contentOf(althing.topics.open<DeadLetter>('dead'))).flat()
     await althing.close()
     judge = () => {
       for (const [i, name] of names.entries())

@@ -20,11 +20,11 @@ async function running(
   partitions = 1,
 ) {
   const { topics, streams, world } = althing
-  const clicks = topics.topic<Click>('clicks', { partitions })
+  const clicks = topics.open<Click>('clicks', { partitions })
   await streams.run(
     'job',
     (flow) =>
-      build(flow.from(clicks, { ...timed, ...options }).keyBy(([key]) => key)).to(topics.topic('results')),
+      build(flow.from(clicks, { ...timed, ...options }).keyBy(([key]) => key)).to(topics.open('results')),
     { partitions: 1 },
   )
   return {
@@ -143,7 +143,7 @@ test('an idle partition holds no window back, and a backlog in several partition
 
 test('running totals follow the times of a backlog, and then wait for no silent partition', () =>
   simulated(async (althing) => {
-    const clicks = althing.topics.topic<Click>('clicks', { partitions: 3 })
+    const clicks = althing.topics.open<Click>('clicks', { partitions: 3 })
     const times = Array.from({ length: 2_400 }, (_, i) => i)
     await clicks.publishMany(times.map((timeMs) => ({ data: ['a', timeMs] as const, partition: timeMs % 2 })))
     const last = { initial: () => 0, add: (_: number, [, timeMs]: Click) => timeMs }
@@ -177,14 +177,14 @@ test.each<SourceOptions<string>>([{ preload: true }, { time: () => 0, idle: '2s'
     simulated(async (althing) => {
       const { topics, streams, world } = althing
       const orders = await filled(althing, 'orders', [['lamp', 5]])
-      const prices = topics.topic<string>('prices')
+      const prices = topics.open<string>('prices')
       for (const price of ['older', 'loaded']) await prices.publish(price, { key: 'lamp' })
       await streams.run('job', (flow) =>
         flow
           .from(orders, timed)
           .keyBy()
           .lookup('price', flow.from(prices, options).keyBy(), (_, price) => price)
-          .to(topics.topic('results')),
+          .to(topics.open('results')),
       )
       for (let i = 0; i < 6; i++) {
         await pause(world, 500)
@@ -258,7 +258,7 @@ test(
   () =>
     simulated(async (althing) => {
       const { topics, streams, world } = althing
-      const times = topics.topic<number>('times', { partitions: 2 })
+      const times = topics.open<number>('times', { partitions: 2 })
       await times.publishMany(Array.from({ length: 200 }, (_, data) => ({ data, partition: 0 })))
       await times.publishMany(Array.from({ length: 400 }, (_, i) => ({ data: 1_000 + i, partition: 1 })))
       const job = await streams.run(

@@ -30,13 +30,13 @@ export async function until(world: World, isSo: () => Promise<boolean>): Promise
 }
 
 export async function filled({ topics }: Althing, name: string, clicks: readonly Click[], partitions = 1) {
-  const topic = topics.topic<Click>(name, { partitions })
+  const topic = topics.open<Click>(name, { partitions })
   await topic.publishMany(clicks.map((data) => ({ data, key: data[0] })))
   return topic
 }
 
 export async function all({ topics }: Althing, name: string): Promise<unknown[]> {
   const found: unknown[] = []
-  for await (const { data } of topics.topic(name).read({ until: 'end' })) found.push(data)
+  for await (const { data } of topics.open(name).read({ until: 'end' })) found.push(data)
   return found
 }

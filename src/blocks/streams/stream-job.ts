@@ -1,5 +1,4 @@
 import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
-import { handlerContext } from '../../core/block/handler-context.ts'
 import { keeps } from '../../core/contracts/compatibility.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { errorText } from '../../core/base/error-text.ts'
@@ -17,6 +16,7 @@ import { JobMember } from './running/job-member.ts'
 import { Flow } from './stream.ts'
 import { checkFunction, jobSettings } from './stream-options.ts'
 import type { JobOptions } from './stream-types.ts'
+import { detached } from '../../core/base/async-context.ts'
 
 /** A stream job running in this process. It rejoins automatically after an outage. */
 export class StreamJob implements AsyncDisposable {
@@ -64,7 +64,7 @@ export class StreamJob implements AsyncDisposable {
           { job: this.name, topic },
         ),
       )
-    this.done = handlerContext(parts.world)(() => this.#run(parts, job)).finally(() => {
+    this.done = detached(() => this.#run(parts, job)).finally(() => {
       signal?.removeEventListener('abort', leave)
       ended.abort()
     })

@@ -40,7 +40,7 @@ function operatorAt({ raw: store, world }: Althing, openDisk?: Desk['openDisk'])
 
 /** Partition 0 has one event, partition 1 none. */
 async function visits({ topics, streams }: Althing, state: unknown, checkpoints = 'store') {
-  const clicks = topics.topic<number>('clicks', { partitions: 2 })
+  const clicks = topics.open<number>('clicks', { partitions: 2 })
   await clicks.publish(61_000, { partition: 0 })
   const pipeline = (flow: Flow) =>
     flow

@@ -148,7 +148,7 @@ export class StreamService extends Service {
    */
   async skip(name: string, options: SkipOptions = {}): Promise<string> {
     checkStreamName('name', name)
-    options = callOptions(this.world, options, ['event', ...callNames], 'refuse')
+    options = callOptions(options, ['event', ...callNames])
     const { event, ...rest } = options
     if (event !== undefined && !(typeof event === 'string' && eventId.test(event)))
       throw invalidArgument(
@@ -171,7 +171,7 @@ export class StreamService extends Service {
     savepoint: string,
     options: SavepointOptions = {},
   ): Promise<SavepointDescription> {
-    options = callOptions(this.world, options, ['stop', ...callNames], 'refuse')
+    options = callOptions(options, ['stop', ...callNames])
     const { stop = false, timeoutMs = savepointTimeoutMs } = options
     checkBoolean('stop', stop)
     const request = {
@@ -224,7 +224,7 @@ export class StreamService extends Service {
   }
 
   #with<T>(options: CallOptions, work: (call: CallOptions) => Promise<T>): Promise<T> {
-    options = callOptions(this.world, options, callNames, 'refuse')
+    options = callOptions(options, callNames)
     return this.whileOpen(options.signal, (signal) => work({ ...options, signal }))
   }
 }

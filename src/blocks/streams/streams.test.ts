@@ -21,7 +21,7 @@ async function resultsOf(
       const topics = [await filled(althing, 'clicks', clicks), await filled(althing, 'others', others)]
       const pipeline = (flow: Flow) => {
         const [first, second] = topics.map((topic) => flow.from(topic, { ...timed, maxDelay }).keyBy(keyOf))
-        build(first as KeyedStream<Click>, second as KeyedStream<Click>).to(althing.topics.topic('results'))
+        build(first as KeyedStream<Click>, second as KeyedStream<Click>).to(althing.topics.open('results'))
       }
       await (await althing.streams.run('job', pipeline, { until: 'end', partitions: 2 })).done
       runs.push(
@@ -208,11 +208,11 @@ describe('a job', () => {
       name,
       (flow) =>
         flow
-          .from(althing.topics.topic<Click>('clicks'), timed)
+          .from(althing.topics.open<Click>('clicks'), timed)
           .keyBy(([key]) => key)
           .window('counts', { size: 100 }, aggregates.count())
           .map(({ key, startMs, value }) => `${key} ${startMs} ${factor * value}`)
-          .to(althing.topics.topic('results')),
+          .to(althing.topics.open('results')),
       options,
     )
   const taken = (althing: Althing, count: number, name = 'job') =>
@@ -353,7 +353,7 @@ describe('a job', () => {
           .from(clicks)
           .keyBy(() => 'all')
           .window('w', { size: '1m' }, aggregates.count())
-          .to(althing.topics.topic('results'))
+          .to(althing.topics.open('results'))
       await using _job = await althing.streams.run('job', pipeline)
       await until(althing.world, async () => (await all(althing, 'results')).length === 1)
     })
@@ -362,13 +362,13 @@ describe('a job', () => {
   test('reads times as JSON writes them, and none without a zone', async () => {
     await simulated(async (althing) => {
       const run = async (name: string, time: string) => {
-        const topic = althing.topics.topic<string>(name)
+        const topic = althing.topics.open<string>(name)
         await topic.publish(time)
         const pipeline = (flow: Flow) =>
           flow
             .from(topic, { time: (text) => text })
             .map((_, { timeMs }) => timeMs)
-            .to(althing.topics.topic('results'))
+            .to(althing.topics.open('results'))
         await (await althing.streams.run(name, pipeline, { until: 'end' })).done
       }
       await run('zoned', '1970-01-01T01:00:02.5+01:00')
@@ -408,7 +408,7 @@ describe('a job', () => {
       const run = (check: (click: Click) => unknown) =>
         althing.streams.run(
           'job',
-          (flow) => flow.from(clicks).map(check).to(althing.topics.topic('results')),
+          (flow) => flow.from(clicks).map(check).to(althing.topics.open('results')),
           { until: 'end' },
         )
       const broken = await run(([key]) => (key === 'b' ? JSON.parse('{') : key))
@@ -478,7 +478,7 @@ describe('a job', () => {
       (clicks) => clicks.keyBy().aggregate('c', count).keyBy().aggregate('c', count),
     ],
     ['end with keyBy()', (clicks) => clicks.keyBy().lookup('l', clicks as never, String)],
-    ['topics.topic()', (clicks) => clicks.to('results' as never)],
+    ['topics.open()', (clicks) => clicks.to('results' as never)],
     ['called twice', (clicks, flow, topic) => [clicks.to(topic), flow.from(topic).to(topic)]],
     [
       'in total, but the limit is 100',
@@ -488,7 +488,7 @@ describe('a job', () => {
     ['checkpoints is "./state"', () => {}, { checkpoints: './state' }],
   ])('is refused before it is made: %s', async (text, build, options) => {
     await using althing = await open('memory:')
-    const topic = althing.topics.topic<Click>('clicks')
+    const topic = althing.topics.open<Click>('clicks')
     const failure = await failureOf(
       althing.streams.run('job', (flow) => build(flow.from(topic), flow, topic), options),
     )

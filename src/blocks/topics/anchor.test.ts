@@ -30,7 +30,7 @@ test.each(cases)(
       const orders = serviceWith(app, (log) => ({
         continuity: () => String(failover !== undefined),
         read: (...args) => log.read(...args).catch(async () => (await failover, log.read(...args))),
-      })).topic<number>('orders')
+      })).open<number>('orders')
       await fill(orders, 0, 5)
       const seen = collect(orders.consume('billing'))
       await sleep(app.world, 10_000)
@@ -44,7 +44,7 @@ test.each(cases)(
   'a separate log that keeps $kept of 5, and gains $added, continues or names the offset',
   ({ kept, added }) =>
     withTopics(async (_, app) => {
-      const orders = serviceWith(app, () => ({ place: 'elsewhere' })).topic<number>('orders')
+      const orders = serviceWith(app, () => ({ place: 'elsewhere' })).open<number>('orders')
       await fill(orders, 0, 5)
       const consumer = orders.consume('billing', { commit: 'manual' })
       collect(consumer, (message) => consumer.commit(message))
@@ -62,7 +62,7 @@ test.each(cases)(
 
 test('a stored anchor that 0.3 has left behind, or that was trimmed, moves no group', () =>
   withTopics(async (topics, { store }) => {
-    const orders = topics.topic<number>('orders')
+    const orders = topics.open<number>('orders')
     await fill(orders, 0, 5)
     const { value: first } = await orders.read()[Symbol.asyncIterator]().next()
     const value = bytesFromText(`{"offset":4,"anchor":[0,${first.timeMs}]}`)

@@ -13,7 +13,7 @@ import type { GroupMessage } from './topic-types.ts'
 describe('commits', () => {
   test('only finished messages are committed; after break or a throw the last comes again', () =>
     withTopics(async (topics, { world }) => {
-      const orders = topics.topic<number>('orders')
+      const orders = topics.open<number>('orders')
       await fill(orders, 0, 9)
       expect(await take(orders.consume('billing'), 3)).toEqual([0, 1, 2])
       const failing = async () => {
@@ -30,7 +30,7 @@ describe('commits', () => {
 
   test('by hand, nothing else is committed, and never backwards', () =>
     withTopics(async (topics, { world }) => {
-      const orders = topics.topic<number>('orders')
+      const orders = topics.open<number>('orders')
       await fill(orders, 0, 7)
       const consumer = orders.consume('billing', { commit: 'manual', batchSize: 3 })
       const batches = collect(consumer.batches())
@@ -55,7 +55,7 @@ describe('commits', () => {
         late = request
         return Promise.reject(new AlthingError('timeout', 'no answer', { outcome: 'unknown' }))
       }
-      const orders = new TopicService({ ...app, store: overriding(app.store, { txn }) }).topic<number>(
+      const orders = new TopicService({ ...app, store: overriding(app.store, { txn }) }).open<number>(
         'orders',
       )
       await fill(orders, 0, 5)
@@ -71,7 +71,7 @@ describe('commits', () => {
 
   test('drain and the signal let the message at work finish', () =>
     withTopics(async (topics, { world }) => {
-      const orders = topics.topic<number>('orders')
+      const orders = topics.open<number>('orders')
       await fill(orders, 0, 5)
       const stop = new AbortController()
       for await (const { lost } of orders.consume('billing', { signal: stop.signal })) {
@@ -89,7 +89,7 @@ describe('commits', () => {
 
   test('a group that begins at the end misses nothing from then on, in 100 partitions', () =>
     withTopics(async (topics, { world }) => {
-      const orders = topics.topic<number>('orders', { partitions: 100 })
+      const orders = topics.open<number>('orders', { partitions: 100 })
       await fill(orders, 0, 100, 100)
       const first = orders.consume('billing', { from: 'end' })
       await first.ready
@@ -106,7 +106,7 @@ describe('members', () => {
     '%s: while members come and go, each message is handled once and in order',
     (assignment) =>
       withTopics(async (topics, { world }) => {
-        const orders = topics.topic<number>('orders', { partitions: 6 })
+        const orders = topics.open<number>('orders', { partitions: 6 })
         await fill(orders, 0, 600, 6)
         const handled: GroupMessage<number>[] = []
         const busy = new Set<number>()
@@ -137,7 +137,7 @@ describe('members', () => {
 
   test("partitions that stay put keep their owner key, and the oldest member's strategy counts", () =>
     withTopics(async (topics, { store }) => {
-      const orders = topics.topic('orders', { partitions: 4 })
+      const orders = topics.open('orders', { partitions: 4 })
       const tokenOf = async (partition: number) =>
         (await store.range({ key: `/althing/topics/orders/groups/billing/owners/${partition}` })).kvs[0]
           ?.createRevision
@@ -153,7 +153,7 @@ describe('members', () => {
 
   test('a stuck handler delays a hand-over for a bounded time; then lost fires and its commit is refused', () =>
     withTopics(async (topics, { world }) => {
-      const orders = topics.topic<number>('orders', { partitions: 2 })
+      const orders = topics.open<number>('orders', { partitions: 2 })
       await orders.publish(1, { partition: 1 })
       const stuck = orders.consume('billing', { handOverTimeout: '20s' })
       const seen = collect(stuck, () => never)
@@ -171,10 +171,10 @@ describe('members', () => {
       const deaf = overriding(app.store, {
         watch: (request) => app.store.watch({ ...request, key: '/a', end: '/a0' }),
       })
-      const orders = topics.topic<number>('orders')
+      const orders = topics.open<number>('orders')
       await fill(orders, 0, 1)
       const former = new TopicService({ ...app, store: deaf })
-        .topic('orders')
+        .open('orders')
         .consume('billing', { commit: 'manual' })
       const seen = collect(former, () => never)
       await sleep(app.world, 5_000)
@@ -191,13 +191,13 @@ describe('members', () => {
 
   test('a member that is cut off loses its partitions before another gets them, and joins again', () =>
     withTopics(async (topics, { world }, bed) => {
-      const orders = topics.topic<number>('orders', { partitions: 2 })
+      const orders = topics.open<number>('orders', { partitions: 2 })
       await fill(orders, 0, 2, 2)
       const release = createDeferred<void>()
       let cutOff: GroupMessage<number>[] = []
       bed.spawn('other', async (app) => {
         cutOff = collect(
-          new TopicService(app).topic<number>('orders').consume('billing'),
+          new TopicService(app).open<number>('orders').consume('billing'),
           () => release.promise,
         )
       })
@@ -216,7 +216,7 @@ describe('members', () => {
 describe('positions', () => {
   test('seek goes back and forth, before the loop and in it', () =>
     withTopics(async (topics) => {
-      const orders = topics.topic<number>('orders')
+      const orders = topics.open<number>('orders')
       await fill(orders, 0, 9)
       const consumer = orders.consume('billing')
       await consumer.seek({ partition: 0, offset: 6 })
@@ -237,7 +237,7 @@ describe('positions', () => {
 
   test('offsets are reset, and a group removed, only while it has no members', () =>
     withTopics(async (topics) => {
-      const orders = topics.topic<number>('orders')
+      const orders = topics.open<number>('orders')
       await fill(orders, 0, 5)
       const consumer = orders.consume('a/b')
       await consumer.ready
@@ -257,7 +257,7 @@ describe('positions', () => {
   test('a group before the start, or past the end, goes on at the start with a warning', () =>
     withTopics(async (_, quiet) => {
       const [app, warnings] = warned(quiet)
-      const orders = new TopicService(app).topic<number>('orders')
+      const orders = new TopicService(app).open<number>('orders')
       await fill(orders, 0, 9)
       await orders.resetOffsets('billing', { to: 'start' })
       await orders.trim({ offsets: { 0: 4 } })
@@ -274,9 +274,9 @@ describe('positions', () => {
 
   test('an unreadable message ends the consumer at its offset; skipped, it leaves no lag', () =>
     withTopics(async (topics, { world }) => {
-      await fill(topics.topic('orders'), 0, 3)
+      await fill(topics.open('orders'), 0, 3)
       const decode = (bytes: Uint8Array) => (bytes[0] === 0x32 ? JSON.parse('{') : 0)
-      const orders = topics.topic('orders', { codec: { encode: () => new Uint8Array(), decode } })
+      const orders = topics.open('orders', { codec: { encode: () => new Uint8Array(), decode } })
       await expect(take(orders.consume('billing'), 9)).rejects.toMatchObject({
         code: 'corrupt',
         details: { offset: 2 },
@@ -289,7 +289,7 @@ describe('positions', () => {
 
 test('a message carries its trace only while somebody traces', () =>
   withTopics(async (topics) => {
-    const orders = topics.topic<number>('orders')
+    const orders = topics.open<number>('orders')
     await orders.publish(1)
     const context = { traceId: 'a'.repeat(32), spanId: 'b'.repeat(16), flags: 1 }
     const handled = new Set<TracedOperation>()

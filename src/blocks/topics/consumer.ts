@@ -120,7 +120,7 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
 
   /** Commits the offset after this message or batch. Throws `stale-token` if the partition was reassigned. */
   async commit(work: GroupMessage<Data> | GroupBatch<Data>, options: CallOptions = {}): Promise<void> {
-    options = callOptions(this.#parts.world, options, callNames, 'refuse')
+    options = callOptions(options, callNames)
     const span = spanOf(work)
     await this.#ownerOf(work).commit(span, options)
   }
@@ -147,7 +147,7 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
     run: TransactionWork<Result>,
     options: CallOptions = {},
   ): Promise<Result> {
-    options = callOptions(this.#parts.world, options, callNames, 'refuse')
+    options = callOptions(options, callNames)
     if (typeof run !== 'function') throw invalidArgument('run', run, 'a function')
     const span = spanOf(work)
     return await this.#ownerOf(work).transaction(span, run, options)
@@ -159,7 +159,7 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
    * @throws `conflict` if the partition is not assigned to this consumer.
    */
   async seek(to: SeekTarget, options: CallOptions = {}): Promise<void> {
-    options = callOptions(this.#parts.world, options, callNames, 'refuse')
+    options = callOptions(options, callNames)
     checkSeekTarget(to)
     const { world, catalog, keys } = this.#parts
     const { timeoutMs = seekTimeoutMs } = options

@@ -1,4 +1,3 @@
-import { releaseStamp } from '../../core/contracts/compatibility.ts'
 import { LinkedSignal } from '../../core/base/any-signal.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import type { Log, TopicSettings } from '../../core/contracts/log.ts'
@@ -21,6 +20,7 @@ import type { TopicCatalog } from './topic-catalog.ts'
 import type { GroupKeys, MemberRecord, OffsetRecord, OwnerRecord, PlanRecord } from './topic-keys.ts'
 import type { ConsumeSettings } from './topic-options.ts'
 import type { Transactions } from './transactions.ts'
+import { version } from '../../core/base/version.ts'
 
 export interface MemberParts<Data> {
   readonly store: Store
@@ -102,7 +102,7 @@ export class GroupMember<Data> {
 
   async #join(): Promise<void> {
     const { store, world, keys, lease, program, settings } = this.#parts
-    const record: MemberRecord = { program, ...releaseStamp(world), assignment: settings.assignment }
+    const record: MemberRecord = { program, althing: version, assignment: settings.assignment }
     const { signal } = this.#over
     await store.txn({ then: [putJson(keys.of('members', this.#id), record, lease.id)] }, { signal })
   }

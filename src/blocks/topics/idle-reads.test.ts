@@ -52,7 +52,7 @@ test('an idle read leaves a frozen leader before its wait is over', async () => 
 
 test('a consumer commits all its partitions at one moment, and then nothing', () =>
   withTopics(async (topics, { store, world }) => {
-    const topic = topics.topic<number>('t', { partitions: 3 })
+    const topic = topics.open<number>('t', { partitions: 3 })
     collect(topic.consume('g', { from: 'start' }))
     await sleep(world, 5_000)
     const [txn, times] = [store.txn.bind(store), [] as number[]]

@@ -5,7 +5,7 @@ import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { logLimits, type NewRecord, type TopicSettings } from '../../core/contracts/log.ts'
 import { recordBytes } from '../../core/contracts/log-arguments.ts'
 import { isTraced } from '../../core/contracts/tracing.ts'
-import { sharedJsonParser, valueJson, dialectFor } from '../../core/contracts/values.ts'
+import { valueJson, parseSharedJson, valueDialects } from '../../core/contracts/values.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { Codec } from '../../core/store/codecs.ts'
 import { currentTraceparent } from '../../core/messages/message.ts'
@@ -33,13 +33,9 @@ const loneSurrogate = /\p{Surrogate}/u
 
 const parseWithDates = (text: string): unknown => parseExactJson(text, 'shared+dates')
 
-const json = (
-  world: World,
-  parse = sharedJsonParser(world),
-  dialect = dialectFor(world, 'shared'),
-): Codec<unknown> => ({
+const json = (world: World, parse = parseSharedJson, dialect = valueDialects.shared): Codec<unknown> => ({
   encode: (data) => {
-    const text = valueJson('data', checkLoss(world, 'data', data), dialect)
+    const text = valueJson('data', checkLoss('data', data), dialect)
     if (text === '') throw invalidArgument('data', data, 'a JSON value')
     // Takes small buffers from a pool, which TextEncoder does not.
     return Buffer.from(text)
@@ -62,7 +58,7 @@ export class MessageFormat<Data> {
 
   constructor(options: TopicOptions<Data>, world: World) {
     this.#options = options
-    const hasDates = options.codec === undefined && dialectFor(world, 'shared') !== 'shared'
+    const hasDates = options.codec === undefined && valueDialects.shared !== 'shared'
     this.#codec = options.codec ?? (json(world, hasDates ? parseWithDates : undefined) as Codec<Data>)
     this.#withoutDates = hasDates ? json(world) : undefined
     this.#turn = options.partitioner === 'round-robin' ? world.random.integer(0, logLimits.partitionsMax) : 0

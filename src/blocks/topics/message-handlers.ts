@@ -149,7 +149,7 @@ export class MessageHandlers<Data> {
       owned.fail(error)
       const { refusedSinceMs } = wish
       const wait = refusalWait(world, refusalIn(error), { maxAttempts: retries.attempts, refusedSinceMs })
-      wish = wait ?? { ...wishFor(rules, error), refusedSinceMs }
+      wish = wait ?? { ...wishFor(error), refusedSinceMs }
       const { attempts, delayMs } = decideRetry(retries, counted, wish, { jitter: world.random })
       counted = attempts
       const { topic, partition, offset } = message
@@ -160,7 +160,7 @@ export class MessageHandlers<Data> {
           ...fields,
           command,
         })
-        const cause = storedError(rules, error)
+        const cause = storedError(error)
         return {
           error: failureText(error).slice(0, 2_000),
           cause,
@@ -189,6 +189,6 @@ export class MessageHandlers<Data> {
       throw reject(new Error('the message could not be decoded or validated', { cause }))
     }
     const run = (): unknown => asAttempt({ signal: lost }, () => handler({ ...message, data, lost, attempt }))
-    unlessFailedResponse(rules, await withinOperation(handling, run))
+    unlessFailedResponse(await withinOperation(handling, run))
   }
 }

@@ -6,7 +6,7 @@ import { collect, fill, numbers, sorted, take, withTopics } from './topic-bed.te
 // kafkajs#447, kafkajs#624
 test('a handler that takes far longer than the lease keeps its partition', () =>
   withTopics(async (topics, { world }) => {
-    const orders = topics.topic<number>('orders')
+    const orders = topics.open<number>('orders')
     await fill(orders, 0, 1)
     const slow = orders.consume('billing', { ttl: '3s' })
     await slow.ready
@@ -22,7 +22,7 @@ test('a handler that takes far longer than the lease keeps its partition', () =>
 // kafkajs#387
 test('a member that prepares for long before its first message stays in the group', () =>
   withTopics(async (topics, { world }) => {
-    const orders = topics.topic<number>('orders')
+    const orders = topics.open<number>('orders')
     const consumer = orders.consume('billing', { ttl: '3s' })
     await consumer.ready
     const before = await orders.groups()
@@ -33,7 +33,7 @@ test('a member that prepares for long before its first message stays in the grou
 // librdkafka#1802
 test('a partition that comes back goes on where the other member left it', () =>
   withTopics(async (topics, { world }) => {
-    const orders = topics.topic<number>('orders', { partitions: 2 })
+    const orders = topics.open<number>('orders', { partitions: 2 })
     const first = collect(orders.consume('billing'))
     await fill(orders, 0, 4, 2)
     await eventually(world, () => expect(first).toHaveLength(4))
@@ -50,7 +50,7 @@ test('a partition that comes back goes on where the other member left it', () =>
 // nats.node#590, nats.rs#557
 test('consumers and readers go on after the server was away for long', () =>
   withTopics(async (topics, { world }, bed) => {
-    const orders = topics.topic<number>('orders')
+    const orders = topics.open<number>('orders')
     const loops = [collect(orders.consume('billing')), collect(orders.read())]
     await fill(orders, 0, 2)
     await eventually(world, async () => expect((await orders.lag('billing')).total).toBe(0))
@@ -65,7 +65,7 @@ test('consumers and readers go on after the server was away for long', () =>
 // centrifugo#1166, nats-server#6722
 test('a consumer whose topic is deleted says so, and does not make it again', () =>
   withTopics(async (topics) => {
-    const orders = topics.topic('orders')
+    const orders = topics.open('orders')
     const consumer = orders.consume('billing')
     await consumer.ready
     const failure = failureOf(take(consumer, 1))
@@ -77,7 +77,7 @@ test('a consumer whose topic is deleted says so, and does not make it again', ()
 // nats.node#574, nats.go#1883
 test('closing the service ends the loops that wait', () =>
   withTopics(async (topics, { world }) => {
-    const orders = topics.topic('orders')
+    const orders = topics.open('orders')
     const loops = Promise.all([take(orders.consume('billing'), 1), take(orders.read(), 1)])
     await sleep(world, 1_000)
     await topics.close()

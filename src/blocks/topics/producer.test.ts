@@ -13,7 +13,7 @@ test('a producer sheds steady overload at once, keeps order, and takes a burst',
         end += records.length
         return { offset: end - records.length } as never
       },
-    })).topic<string>('load', { partitions: 1 })
+    })).open<string>('load', { partitions: 1 })
     const data = 'x'.repeat(95_000)
     const stored: number[] = []
     const calls = await offer(
@@ -47,7 +47,7 @@ test('at ten times its capacity, a producer sheds its backlog before the buffer 
         end += records.length
         return { offset: end - records.length } as never
       },
-    })).topic<Uint8Array>('load', { partitions: 1, codec })
+    })).open<Uint8Array>('load', { partitions: 1, codec })
     const data = new Uint8Array(450_000)
     const stored: number[] = []
     const calls = await offer(app.world, [[1_000, 5_000]], async (index) => {

@@ -1,4 +1,3 @@
-import { handlerContext } from '../../core/block/handler-context.ts'
 import { LinkedSignal } from '../../core/base/any-signal.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { failureText } from '../../core/base/failure-text.ts'
@@ -6,6 +5,7 @@ import { isPermanent, loopFailed, noteFailure } from '../../core/contracts/backg
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { TopicAccess } from './topic-access.ts'
+import { detached } from '../../core/base/async-context.ts'
 
 /** Work that fails notes here what it was working on, for the log. */
 export type Subject = Record<string, unknown>
@@ -30,9 +30,7 @@ export class Runner {
     this.#parts = parts
     this.#stop = new LinkedSignal([signal, parts.closing])
     parts.held.set(this, () => this.close())
-    this.#ended = handlerContext(parts.world)(() => this.#run(what, work)).finally(() =>
-      parts.held.delete(this),
-    )
+    this.#ended = detached(() => this.#run(what, work)).finally(() => parts.held.delete(this))
   }
 
   /** The error that is blocking progress, or `undefined` after recovery. */

@@ -22,11 +22,11 @@ function sharing(app: App, count: { partitions: number }): TopicService {
 
 test('groups, readers and producers take up added partitions, and miss none of their messages', () =>
   simulate(async (app) => {
-    const whole = new TopicService(app).topic<number>('orders', { partitions: 4 })
+    const whole = new TopicService(app).open<number>('orders', { partitions: 4 })
     await whole.publish(-1, { partition: 0 })
     const count = { partitions: 2 }
     const join = async () => {
-      const topic = sharing(app, count).topic<number>('orders', { partitions: 2 })
+      const topic = sharing(app, count).open<number>('orders', { partitions: 2 })
       const consumer = topic.consume('billing', { from: 'end' })
       await pause(app.world, 4_000)
       return { topic, consumer, seen: collect(consumer) }
@@ -45,14 +45,14 @@ test('groups, readers and producers take up added partitions, and miss none of t
       expect(await first.topic.publish(0, { key })).toMatchObject({
         partition: partitionOfKey(keyToBytes(key), 4),
       })
-    await expect(sharing(app, count).topic('orders', { partitions: 5 }).publish(0)).rejects.toMatchObject({
+    await expect(sharing(app, count).open('orders', { partitions: 5 }).publish(0)).rejects.toMatchObject({
       code: 'conflict',
     })
   }))
 
 test('an event stream stays whole when partitions are added', () =>
   simulate(async (app) => {
-    await new TopicService(app).topic('bank', { partitions: 4 }).describe()
+    await new TopicService(app).open('bank', { partitions: 4 }).describe()
     for (const [round, partitions] of [1, 4].entries()) {
       const events = sharing(app, { partitions }).events('bank', { types: { noted: {} } })
       for (const stream of 'abcd') {

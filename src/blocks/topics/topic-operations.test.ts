@@ -118,7 +118,7 @@ test('a group is shown with its lag, and is reset only without members', async (
   await simulate(async (app) => {
     const { ask, shown } = operatorAt(app)
     await using topics = new TopicService({ ...app, program: 'shop' })
-    const orders = topics.topic('orders')
+    const orders = topics.open('orders')
     await orders.publish(1)
     await sleep(app.world, 60_000)
     await orders.publishMany([{ data: 2 }, { data: 3 }])

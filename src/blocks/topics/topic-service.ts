@@ -127,17 +127,6 @@ export class TopicService extends Service {
     return this.#open(name, withFullRetention<TopicOptions<Data>>(options))
   }
 
-  /** @deprecated Use `open`. */
-  topic<Data = unknown>(
-    name: string,
-    options: TopicOptions<Data> & { readonly compact: true },
-  ): Topic<Data | undefined>
-  /** @deprecated Use `open`. */
-  topic<Data = unknown>(name: string, options?: TopicOptions<Data>): Topic<Data>
-  topic<Data>(name: string, options: TopicOptions<Data> = {}): Topic<Data> {
-    return this.#open(name, options)
-  }
-
   #open<Data>(name: string, options: TopicOptions<Data>): Topic<Data> {
     this.assertOpen()
     checkTopicName(name)
@@ -163,7 +152,7 @@ export class TopicService extends Service {
   /** Lists all topics, sorted by name. */
   list(options: CallOptions = {}): Listing<TopicSettings> {
     return listing(async () => {
-      const call = callOptions(this.world, options, callNames, 'refuse')
+      const call = callOptions(options, callNames)
       return await this.whileOpen(call.signal, async (signal) =>
         (await this.#catalog.log()).topics({ ...call, signal }),
       )
@@ -184,7 +173,7 @@ export class TopicService extends Service {
    * ```
    */
   async transaction<Result>(run: TransactionWork<Result>, options: CallOptions = {}): Promise<Result> {
-    options = callOptions(this.world, options, callNames, 'refuse')
+    options = callOptions(options, callNames)
     if (typeof run !== 'function') throw invalidArgument('run', run, 'a function')
     return await this.#transactions.run(run, options)
   }
@@ -282,7 +271,7 @@ export class TopicService extends Service {
       throw invalidArgument(
         'topic',
         topic,
-        "a topic returned by this client's topics.open() or topics.topic()",
+        "a topic returned by this client's topics.open() or topics.open()",
       )
     return target
   }

@@ -22,7 +22,7 @@ const invalid = (field: string) => ({ code: 'invalid-argument', outcome: 'none',
 describe('publishing', () => {
   test('a message comes back with its key, headers and place', () =>
     withTopics(async (topics) => {
-      const orders = topics.topic('orders', { partitions: 100 })
+      const orders = topics.open('orders', { partitions: 100 })
       const published = await orders.publish({ total: 7 }, { key: '1', headers: { from: 'Ärger' } })
       expect(published).toEqual({ partition: 59, offset: 0 })
       const { value } = await orders.read()[Symbol.asyncIterator]().next()
@@ -36,7 +36,7 @@ describe('publishing', () => {
       const topics = serviceWith(app, (log) => ({
         append: (to, request, call) => (appends.push(request), log.append(to, request, call)),
       }))
-      const orders = topics.topic<string>('orders')
+      const orders = topics.open<string>('orders')
       const published = await Promise.all(numbers(0, 300).map((n) => orders.publish(`${n}`.padEnd(4_000))))
       expect(published.map(({ offset }) => offset)).toEqual(numbers(0, 300))
       expect(appends.map(({ records }) => records.length)).toEqual([248, 52])
@@ -47,7 +47,7 @@ describe('publishing', () => {
     withTopics(async (topics, { world }) => {
       const validate = (value: unknown) =>
         Number(value) % 2 === 0 ? sleep(world, 100 - Number(value)).then(() => ({ value })) : { value }
-      const orders = topics.topic('orders', {
+      const orders = topics.open('orders', {
         schema: { '~standard': { version: 1, vendor: 'test', validate } },
       })
       await orders.publish(-1)
@@ -59,7 +59,7 @@ describe('publishing', () => {
     withTopics(async (topics) => {
       const spread = async (options: object) => {
         const published = await topics
-          .topic('orders', { partitions: 3, ...options })
+          .open('orders', { partitions: 3, ...options })
           .publishMany(numbers(0, 6).map((data) => ({ data })))
         return published.map(({ partition }) => partition)
       }
@@ -74,7 +74,7 @@ describe('publishing', () => {
 
   test('one bad message refuses its call, and no other', () =>
     withTopics(async (topics) => {
-      const orders = topics.topic('orders', { schema: z.object({ total: z.number() }), compact: true })
+      const orders = topics.open('orders', { schema: z.object({ total: z.number() }), compact: true })
       const good = { data: { total: 1 }, key: 'a' }
       const bad: [object, object][] = [
         [{ data: { total: '1' } }, invalid('total')],
@@ -91,7 +91,7 @@ describe('publishing', () => {
       await orders.publishMany([good])
       expect(await Promise.all(calls)).toMatchObject(bad.map(([, error]) => error))
       expect(await dataOf(orders)).toEqual([good.data])
-      await expect(topics.topic('plain').publish(undefined)).rejects.toMatchObject(invalid('data'))
+      await expect(topics.open('plain').publish(undefined)).rejects.toMatchObject(invalid('data'))
     }))
 
   test('a failed append fails the calls behind it, so none overtakes', () =>
@@ -104,7 +104,7 @@ describe('publishing', () => {
           return await log.append(...args)
         },
       }))
-      const orders = topics.topic('orders')
+      const orders = topics.open('orders')
       await orders.describe()
       const first = failureOf(orders.publish(1))
       await sleep(app.world, 500)
@@ -118,7 +118,7 @@ describe('publishing', () => {
       const topics = serviceWith(app, (log) => ({
         append: (...args) => sleep(app.world, 1_000).then(() => log.append(...args)),
       }))
-      const orders = topics.topic('orders')
+      const orders = topics.open('orders')
       await orders.describe()
       const sent = failureOf(orders.publish(1, { timeoutMs: 500 }))
       await sleep(app.world, 100)
@@ -136,7 +136,7 @@ describe('publishing', () => {
 
   test('beyond its buffer it fails with overloaded', () =>
     withTopics(async (_, app) => {
-      const blobs = serviceWith(app, () => ({ append: () => never })).topic('blobs', { codec: bytesCodec })
+      const blobs = serviceWith(app, () => ({ append: () => never })).open('blobs', { codec: bytesCodec })
       const data = new Uint8Array(900_000)
       for (let i = 0; i < 150; i++) void blobs.publish(data)
       await expect(blobs.publish(data)).rejects.toMatchObject({ code: 'overloaded', outcome: 'none' })
@@ -144,17 +144,17 @@ describe('publishing', () => {
 
   test('closing sends what was published', () =>
     withTopics(async (topics, app) => {
-      const published = numbers(0, 5).map((n) => topics.topic('orders').publish(n))
+      const published = numbers(0, 5).map((n) => topics.open('orders').publish(n))
       await topics.close()
-      expect(await dataOf(new TopicService(app).topic('orders'))).toEqual(numbers(0, 5))
+      expect(await dataOf(new TopicService(app).open('orders'))).toEqual(numbers(0, 5))
       await Promise.all(published)
     }))
 
   test('a later producer of a name fences the earlier one', () =>
     withTopics(async (topics, app) => {
-      const old = topics.topic('orders', { producer: 'till' })
+      const old = topics.open('orders', { producer: 'till' })
       await old.publish(1)
-      await new TopicService(app).topic('orders', { producer: 'till' }).publish(2)
+      await new TopicService(app).open('orders', { producer: 'till' }).publish(2)
       await expect(old.publish(3)).rejects.toMatchObject({ code: 'stale-token', outcome: 'none' })
       expect(await dataOf(old)).toEqual([1, 2])
     }))
@@ -163,7 +163,7 @@ describe('publishing', () => {
 describe('reading', () => {
   test('one page reads little, and a whole topic needs few reads', () =>
     withTopics(async (topics, app) => {
-      for (let from = 0; from < 10_000; from += 100) await fill(topics.topic('chat'), from, from + 100)
+      for (let from = 0; from < 10_000; from += 100) await fill(topics.open('chat'), from, from + 100)
       const counts: number[] = []
       const counting = serviceWith(app, (log) => ({
         read: async (...call) => {
@@ -172,7 +172,7 @@ describe('reading', () => {
           return reply
         },
       }))
-      const chat = counting.topic<number>('chat')
+      const chat = counting.open<number>('chat')
       expect(await take(chat.read({ from: { offsets: { 0: 70 } }, until: 'end' }), 50)).toEqual(
         numbers(70, 120),
       )
@@ -185,7 +185,7 @@ describe('reading', () => {
 
   test('begins at the start, the end, a time or offsets', () =>
     withTopics(async (topics, { world }) => {
-      const orders = topics.topic<number>('orders', { partitions: 2 })
+      const orders = topics.open<number>('orders', { partitions: 2 })
       await fill(orders, 0, 4, 2)
       await sleep(world, 60_000)
       const time = new Date(world.clock.wallMs() - 30_000)
@@ -206,7 +206,7 @@ describe('reading', () => {
     withTopics(async (_, app) => {
       let reads = 0
       const topics = serviceWith(app, (log) => ({ read: (...args) => (reads++, log.read(...args)) }))
-      const blobs = topics.topic('blobs', { codec: bytesCodec })
+      const blobs = topics.open('blobs', { codec: bytesCodec })
       await blobs.publishMany(numbers(0, 6).map(() => ({ data: new Uint8Array(900_000) })))
       collect(blobs.read(), () => never)
       await sleep(app.world, 60_000)
@@ -217,7 +217,7 @@ describe('reading', () => {
 
   test('a signal ends the loop; one with an end says that it was cut short', () =>
     withTopics(async (topics, { world }) => {
-      const orders = topics.topic<number>('orders')
+      const orders = topics.open<number>('orders')
       await fill(orders, 0, 3)
       const stop = new AbortController()
       world.timers.after(10_000, () => stop.abort())
@@ -227,9 +227,9 @@ describe('reading', () => {
 
   test('an unreadable message is named, after those before it, or skipped', () =>
     withTopics(async (topics) => {
-      const texts = topics.topic('orders', { codec: textCodec })
+      const texts = topics.open('orders', { codec: textCodec })
       await texts.publishMany(['1', '{', '"two"', '3'].map((data) => ({ data })))
-      const orders = topics.topic('orders', { schema: z.number() })
+      const orders = topics.open('orders', { schema: z.number() })
       expect(await take(orders.read(), 1)).toEqual([1])
       const named = (offset: number) => ({
         code: 'corrupt',
@@ -242,7 +242,7 @@ describe('reading', () => {
 
   test('a forgotten key is a message without data', () =>
     withTopics(async (topics) => {
-      const prices = topics.topic('prices', { compact: true, schema: z.number() })
+      const prices = topics.open('prices', { compact: true, schema: z.number() })
       await prices.forget('figs')
       await prices.publish(undefined, { key: 'pears' })
       expect(await dataOf(prices)).toEqual([undefined, undefined])
@@ -252,12 +252,12 @@ describe('reading', () => {
 describe('a topic', () => {
   test('keeps its settings until they are configured', () =>
     withTopics(async (topics, app) => {
-      const orders = topics.topic('orders', { partitions: 2, retention: { time: '1h', size: '1MiB' } })
+      const orders = topics.open('orders', { partitions: 2, retention: { time: '1h', size: '1MiB' } })
       expect(await orders.describe()).toMatchObject({ retentionMs: 3_600_000, retentionBytes: 2 ** 20 })
       const [other, warnings] = warned(app)
-      await new TopicService(other).topic('orders', { retention: { time: '1s' } }).publish(1)
+      await new TopicService(other).open('orders', { retention: { time: '1s' } }).publish(1)
       expect(warnings).toEqual([expect.stringContaining('configure()')])
-      await expect(topics.topic('orders', { partitions: 3 }).publish(1)).rejects.toMatchObject({
+      await expect(topics.open('orders', { partitions: 3 }).publish(1)).rejects.toMatchObject({
         code: 'conflict',
       })
       await orders.configure({ compact: true })
@@ -270,7 +270,7 @@ describe('a topic', () => {
 
   test('is trimmed and removed, and not made where that is asked', () =>
     withTopics(async (topics) => {
-      const orders = topics.topic<number>('orders', { partitions: 2 })
+      const orders = topics.open<number>('orders', { partitions: 2 })
       await fill(orders, 0, 6, 2)
       await expect(orders.trim({ offsets: { 0: 1, 1: 9 } })).rejects.toMatchObject(invalid('offset'))
       await orders.trim({ offsets: { 1: 2 } })
@@ -281,7 +281,7 @@ describe('a topic', () => {
       await orders.resetOffsets('billing', { to: 'end' })
       await orders.remove()
       await expect(orders.remove()).rejects.toMatchObject({ code: 'not-found' })
-      await expect(topics.topic('orders', { create: false }).describe()).rejects.toMatchObject({
+      await expect(topics.open('orders', { create: false }).describe()).rejects.toMatchObject({
         code: 'not-found',
       })
       expect(await orders.publish(1)).toMatchObject({ offset: 0 })
@@ -299,7 +299,7 @@ describe('a topic', () => {
     ['replicas', { replicas: 3 }],
   ])('refuses a bad %s', (field, options) =>
     withTopics(async (topics) => {
-      await expect((async () => topics.topic('orders', options as object))()).rejects.toMatchObject(
+      await expect((async () => topics.open('orders', options as object))()).rejects.toMatchObject(
         invalid(field),
       )
     }),
@@ -309,13 +309,13 @@ describe('a topic', () => {
     withTopics(async (_, app) => {
       const topics = new TopicService({ ...app, store: overriding(app.store, { openLog: undefined }) })
       const missing = { code: 'missing-guarantee', message: expect.stringContaining('{ log:') }
-      await expect(topics.topic('orders').publish(1)).rejects.toMatchObject(missing)
-      await expect(take(topics.topic('orders').consume('billing'), 1)).rejects.toMatchObject(missing)
+      await expect(topics.open('orders').publish(1)).rejects.toMatchObject(missing)
+      await expect(take(topics.open('orders').consume('billing'), 1)).rejects.toMatchObject(missing)
     }))
 })
 
 test('JSON that begins with a byte order mark is read', () =>
   withTopics(async (topics) => {
-    await topics.topic('orders', { codec: bytesCodec }).publish(Buffer.from('\uFEFF{"total":7}\r\n'))
-    expect(await dataOf(topics.topic('orders'))).toEqual([{ total: 7 }])
+    await topics.open('orders', { codec: bytesCodec }).publish(Buffer.from('\uFEFF{"total":7}\r\n'))
+    expect(await dataOf(topics.open('orders'))).toEqual([{ total: 7 }])
   }))

@@ -205,12 +205,7 @@ export class Topic<Data = unknown> {
     options: CallOptions & { readonly limit?: number } = {},
   ): Listing<TopicDeadLetter<Data>> {
     const page = async (after?: string): Promise<readonly TopicDeadLetter<Data>[]> => {
-      const { limit = 100, ...call } = callOptions(
-        this.#parts.world,
-        options,
-        ['limit', ...callNames],
-        'refuse',
-      )
+      const { limit = 100, ...call } = callOptions(options, ['limit', ...callNames])
       const records = await this.#letters(group).list(wholeNumber('limit', limit, 1, 1_000), after, call)
       const decode = async (value: Uint8Array | undefined) => (await this.#parts.format.decode(value)).data
       return await Promise.all(
@@ -229,13 +224,13 @@ export class Topic<Data = unknown> {
 
   /** Gives a dead letter to its group again, with its attempts reset. Returns false if the group has no such dead letter. */
   async replayDeadLetter(group: string, id: string, options: CallOptions = {}): Promise<boolean> {
-    const call = callOptions(this.#parts.world, options, callNames, 'refuse')
+    const call = callOptions(options, callNames)
     return await this.#letters(group).resolve('replay', id, call)
   }
 
   /** Deletes a dead letter. Returns false if the group has no such dead letter. */
   async dropDeadLetter(group: string, id: string, options: CallOptions = {}): Promise<boolean> {
-    const call = callOptions(this.#parts.world, options, callNames, 'refuse')
+    const call = callOptions(options, callNames)
     return await this.#letters(group).resolve('drop', id, call)
   }
 
@@ -281,7 +276,7 @@ export class Topic<Data = unknown> {
   /** Sets the offsets at which a consumer group resumes. Throws `conflict` while it has members. */
   async resetOffsets(group: string, options: ResetOptions): Promise<OffsetChange[]> {
     const keys = new GroupKeys(this.name, group)
-    options = callOptions(this.#parts.world, options, ['to', 'dryRun', ...callNames], 'refuse')
+    options = callOptions(options, ['to', 'dryRun', ...callNames])
     const { to, dryRun = false, ...call } = options
     checkPosition('to', to)
     checkBoolean('dryRun', dryRun)
@@ -323,7 +318,7 @@ export class Topic<Data = unknown> {
 
   /** Deletes the topic with its messages and groups. Its consumers end with `not-found`. */
   async remove(options: CallOptions = {}): Promise<void> {
-    options = callOptions(this.#parts.world, options, callNames, 'refuse')
+    options = callOptions(options, callNames)
     const { store, catalog, name } = this.#parts
     await this.#parts.whileOpen(options.signal, async (signal) => {
       const call = { ...options, signal }
@@ -348,7 +343,7 @@ export class Topic<Data = unknown> {
     const { closing } = this.#parts
     if (closing.aborted) throw closing.reason
     if (options === noOptions) return options
-    options = callOptions(this.#parts.world, options, known, 'refuse')
+    options = callOptions(options, known)
     if (options.signal?.aborted === true) throw abortedError(options.signal)
     if (options.timeoutMs !== undefined) wholeNumber('timeoutMs', options.timeoutMs, 1, 2 ** 31 - 1)
     return options
@@ -378,7 +373,7 @@ export class Topic<Data = unknown> {
   }
 
   #with<T>(options: CallOptions, work: (open: overview.OpenTopic) => Promise<T>): Promise<T> {
-    options = callOptions(this.#parts.world, options, callNames, 'refuse')
+    options = callOptions(options, callNames)
     return this.#parts.whileOpen(options.signal, async (signal) =>
       work(await this.#open({ ...options, signal })),
     )

@@ -11,7 +11,7 @@ import {
 } from '../../core/contracts/store.ts'
 import type { Random, World } from '../../core/contracts/world.ts'
 import { deleteKey, writtenAt } from '../../core/block/key-operations.ts'
-import { type Codec, plainCodec, codecFor } from '../../core/store/codecs.ts'
+import { type Codec, plainCodec } from '../../core/store/codecs.ts'
 import { keyFrom } from '../../core/store/keys.ts'
 import { encodeValue, itemFrom } from '../../core/store/typed-store.ts'
 import type { MessageFormat, Outgoing, Soon } from './message-format.ts'
@@ -113,7 +113,7 @@ export class TransactionDraft implements TopicTransaction {
     return kv === undefined ? undefined : (itemFrom(kv, plainCodec).value as Value)
   }
 
-  put<Value>(name: string, value: Value, codec = codecFor(this.#parts.world) as Codec<Value>): void {
+  put<Value>(name: string, value: Value, codec = plainCodec as Codec<Value>): void {
     this.#assertOpen()
     const key = keyFrom(name)
     this.#writes.set(key, { op: 'put', key, value: encodeValue(codec, name, value) })

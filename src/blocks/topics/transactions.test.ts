@@ -47,7 +47,7 @@ function deciding(app: App, decide: (request: TxnRequest) => ReturnType<Store['t
 describe('a transaction', () => {
   test('commits its messages and keys together, or none of them', () =>
     withTopics(async (topics, app) => {
-      const [a, b] = [topics.topic<string>('a'), topics.topic<string>('b')]
+      const [a, b] = [topics.open<string>('a'), topics.open<string>('b')]
       const large = numbers(0, 3).map((n) => `${n}`.padEnd(600_000))
       const result = await topics.transaction(async (tx) => {
         for (const text of large) tx.publish(a, text)
@@ -67,7 +67,7 @@ describe('a transaction', () => {
 
   test('runs again when a key that it read has changed, and only its last run publishes', () =>
     withTopics(async (topics, app) => {
-      const totals = topics.topic<number>('totals')
+      const totals = topics.open<number>('totals')
       const count = async (tx: TopicTransaction) => {
         await add(tx, 'total', 1)
         tx.publish(totals, (await tx.get<number>('total')) as number)
@@ -89,7 +89,7 @@ describe('a transaction', () => {
         topics.transaction((tx) => numbers(0, count).forEach((n) => tx.put(`${n}`, n)))
       await putting(125)
       await expect(putting(126)).rejects.toMatchObject({ code: 'too-large' })
-      const foreign = topics.transaction((tx) => tx.publish(new TopicService(app).topic('a'), 1))
+      const foreign = topics.transaction((tx) => tx.publish(new TopicService(app).open('a'), 1))
       await expect(foreign).rejects.toMatchObject({ code: 'invalid-argument' })
       const kept = await topics.transaction((tx) => tx)
       expect(() => kept.put('late', 1)).toThrow('after its function returned')
@@ -103,7 +103,7 @@ describe('a transaction', () => {
         else late = request
         throw noAnswer()
       })
-      const out = topics.topic('out')
+      const out = topics.open('out')
       const failure = await failureOf(topics.transaction((tx) => (tx.publish(out, 1), tx.put('key', 1))))
       await app.store.txn(late)
       await topics.transaction((tx) => tx.publish(out, 2))
@@ -115,7 +115,7 @@ describe('a transaction', () => {
 
   test.each([true, false])('of a dead writer is ended by its readers (decided: %s)', (isDecided) =>
     withTopics(async (topics, { world }, bed) => {
-      const out = topics.topic('out')
+      const out = topics.open('out')
       let isStuck = false
       const writer = bed.spawn('writer', async (app) => {
         const dying = deciding(app, async (request) => {
@@ -123,7 +123,7 @@ describe('a transaction', () => {
           isStuck = true
           return await never
         })
-        await dying.transaction((tx) => tx.publish(dying.topic('out'), 'in doubt'))
+        await dying.transaction((tx) => tx.publish(dying.open('out'), 'in doubt'))
       })
       await eventually(world, () => expect(isStuck).toBe(true))
       await out.publish('later')
@@ -147,38 +147,38 @@ describe('a transaction', () => {
         store,
         openLog: app.store.openLog?.bind(app.store),
       })
-      const seen = collect(stranger.topic('out').read())
-      await slow.transaction((tx) => tx.publish(slow.topic('out'), 'committed'))
-      expect(await dataOf(topics.topic('out'))).toEqual(['committed'])
+      const seen = collect(stranger.open('out').read())
+      await slow.transaction((tx) => tx.publish(slow.open('out'), 'committed'))
+      expect(await dataOf(topics.open('out'))).toEqual(['committed'])
       await eventually(app.world, () => expect(seen).toHaveLength(1))
     }))
 
   test('whose markers failed is finished by the sweep, before its decision goes', () =>
     withTopics(async (topics, app) => {
       const failing = serviceWith(app, () => ({ endTransaction: () => Promise.reject(noAnswer()) }))
-      for (const n of [1, 2]) await failing.transaction((tx) => tx.publish(failing.topic('out'), n))
+      for (const n of [1, 2]) await failing.transaction((tx) => tx.publish(failing.open('out'), n))
       await sleep(app.world, 1_000)
       await topics.transaction((tx) => tx.put('key', 1))
       await eventually(app.world, async () =>
         expect(await keysUnder(app.store, writersPrefix)).toHaveLength(3),
       )
-      expect(await dataOf(topics.topic('out'))).toEqual([1, 2])
+      expect(await dataOf(topics.open('out'))).toEqual([1, 2])
     }))
 })
 
 describe('a transaction of a consumer', () => {
   test('has its effect once, although members crash', () =>
     withTopics(async (topics, app, bed) => {
-      const orders = topics.topic<number>('orders', { partitions: 3 })
+      const orders = topics.open<number>('orders', { partitions: 3 })
       await fill(orders, 0, 90, 3)
       const work = async (member: App) => {
         const own = new TopicService(member)
-        const consumer = own.topic<number>('orders').consume('billing', { ttl: '2s' })
+        const consumer = own.open<number>('orders').consume('billing', { ttl: '2s' })
         for await (const message of consumer) {
           const billing = consumer.transaction(message, async (tx) => {
             await sleep(member.world, 50)
             await add(tx, 'total', message.data)
-            tx.publish(own.topic('invoices'), message.data)
+            tx.publish(own.open('invoices'), message.data)
           })
           await failureOf(billing)
         }
@@ -190,7 +190,7 @@ describe('a transaction of a consumer', () => {
         member.crash()
       }
       await eventually(app.world, async () => expect((await orders.lag('billing')).total).toBe(0))
-      expect((await dataOf(topics.topic<number>('invoices'))).toSorted((a, b) => a - b)).toEqual(
+      expect((await dataOf(topics.open<number>('invoices'))).toSorted((a, b) => a - b)).toEqual(
         numbers(0, 90),
       )
       expect(await valueOf(app, 'total')).toBe((89 * 90) / 2)
@@ -198,7 +198,7 @@ describe('a transaction of a consumer', () => {
 
   test('that fails brings its message again, unless the message is committed; none runs twice', () =>
     withTopics(async (topics, app) => {
-      const orders = topics.topic<number>('orders')
+      const orders = topics.open<number>('orders')
       await fill(orders, 0, 3)
       const consumer = orders.consume('billing')
       const seen: number[] = []
@@ -218,7 +218,7 @@ describe('a transaction of a consumer', () => {
 
   test('does not pass an earlier one of its partition that failed', () =>
     withTopics(async (topics) => {
-      const orders = topics.topic<number>('orders')
+      const orders = topics.open<number>('orders')
       await fill(orders, 0, 3)
       const consumer = orders.consume('billing')
       for await (const { messages } of consumer.batches()) {
@@ -243,7 +243,7 @@ describe('a transaction of a consumer', () => {
         })
         return await app.store.txn(request)
       })
-      const [orders, out] = [topics.topic<number>('orders'), topics.topic('out')]
+      const [orders, out] = [topics.open<number>('orders'), topics.open('out')]
       await fill(orders, 0, 1)
       const consumer = orders.consume('billing')
       for await (const message of consumer) {
@@ -288,7 +288,7 @@ describe('on other logs', () => {
         capabilities: { ...log.capabilities, transactions: 'none' },
       }))
       await topics.transaction((tx) => tx.put('key', 1))
-      const publishing = topics.transaction((tx) => (tx.put('key', 2), tx.publish(topics.topic('out'), 1)))
+      const publishing = topics.transaction((tx) => (tx.put('key', 2), tx.publish(topics.open('out'), 1)))
       await expect(publishing).rejects.toMatchObject(missing)
       expect(await valueOf(app, 'key')).toBe(1)
     }))
@@ -296,7 +296,7 @@ describe('on other logs', () => {
   test("the log's own transactions publish, and refuse keys beside that", () =>
     withTopics(async (_, app) => {
       const topics = serviceWith(app, nativeLog({ epoch: 0 }))
-      const out = topics.topic('out')
+      const out = topics.open('out')
       await topics.transaction((tx) => tx.publish(out, 1))
       await expect(topics.transaction((tx) => (tx.put('key', 2), tx.publish(out, 2)))).rejects.toMatchObject(
         missing,
@@ -308,15 +308,15 @@ describe('on other logs', () => {
     withTopics(async (_, app, bed) => {
       const state = { epoch: 0, isDown: false }
       const topics = serviceWith(app, nativeLog(state))
-      const orders = topics.topic<number>('orders')
+      const orders = topics.open<number>('orders')
       await fill(orders, 0, 5)
       const crashAfter = async (name: string, count: number) => {
         let done = 0
         const member = bed.spawn(name, async (own) => {
           const service = serviceWith(own, nativeLog(state))
-          const consumer = service.topic('orders').consume('billing', { ttl: '2s', commitEvery: '1h' })
+          const consumer = service.open('orders').consume('billing', { ttl: '2s', commitEvery: '1h' })
           for await (const message of consumer) {
-            await consumer.transaction(message, (tx) => tx.publish(service.topic('out'), message.data))
+            await consumer.transaction(message, (tx) => tx.publish(service.open('out'), message.data))
             if (++done === count) await never
           }
         })
@@ -329,13 +329,13 @@ describe('on other logs', () => {
       state.isDown = true
       const unlucky = orders.consume('billing')
       for await (const message of unlucky) {
-        await failureOf(unlucky.transaction(message, (tx) => tx.publish(topics.topic('out'), 'lost')))
+        await failureOf(unlucky.transaction(message, (tx) => tx.publish(topics.open('out'), 'lost')))
         break
       }
       state.isDown = false
       expect(await take(orders.consume('billing'), 1)).toEqual([0])
       await crashAfter('third', 1)
       expect(await take(orders.consume('billing'), 1)).toEqual([1])
-      expect(await dataOf(topics.topic('out'))).toEqual([0, 1, 2, 3, 0])
+      expect(await dataOf(topics.open('out'))).toEqual([0, 1, 2, 3, 0])
     }))
 })

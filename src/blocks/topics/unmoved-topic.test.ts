@@ -14,27 +14,27 @@ test.for(['missing', 'prepared'])(
       const early = new TopicService({ store, world, openLog: () => other.openLog() })
       const options = { types: { paid: {} }, partitions: 1 }
       await own.events('events', options).append('a', [{ type: 'paid', data: 1 }], { expectedVersion: 0 })
-      for (const name of ['unread', 'unused']) await own.topic(name).publish(1)
-      await own.topic('unread').resetOffsets('g', { to: 'start' })
+      for (const name of ['unread', 'unused']) await own.open(name).publish(1)
+      await own.open('unread').resetOffsets('g', { to: 'start' })
       if (kind === 'prepared')
         for (const name of ['unread', 'events']) await (await other.openLog()).create({ name, partitions: 1 })
 
-      await expect(early.topic('unread').publish(2)).rejects.toThrow(/unread messages.*althing migrate/)
-      await expect(early.topic('unread').consume('g')[Symbol.asyncIterator]().next()).rejects.toThrow('hides')
+      await expect(early.open('unread').publish(2)).rejects.toThrow(/unread messages.*althing migrate/)
+      await expect(early.open('unread').consume('g')[Symbol.asyncIterator]().next()).rejects.toThrow('hides')
       await expect(
         early.events('events', options).append('b', [{ type: 'paid', data: 1 }], { expectedVersion: 0 }),
       ).rejects.toThrow('hides the events')
-      await own.topic('unread').resetOffsets('g', { to: 'end' })
-      await own.topic('events').remove()
+      await own.open('unread').resetOffsets('g', { to: 'end' })
+      await own.open('events').remove()
       for (const name of ['unread', 'events', 'unused', 'new'])
-        expect(await early.topic(name).publish(2)).toMatchObject({ offset: 0 })
+        expect(await early.open(name).publish(2)).toMatchObject({ offset: 0 })
     }),
 )
 
 test("a log on the store's own server is not refused when another process begins the topic", () =>
   simulate(async ({ store, world }) => {
     const log = await store.openLog!()
-    const topic = new TopicService({ store, world }).topic('orders')
+    const topic = new TopicService({ store, world }).open('orders')
     const findThenWrite = async () => {
       const [found] = await log.topics()
       await topic.publish(1)

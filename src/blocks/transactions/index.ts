@@ -20,22 +20,22 @@ export type {
   CompensationContext,
   RaceOptions,
   RunningStep,
-  Saga,
+  WorkflowContext,
   StepContext,
   StepOptions,
   TransactionOptions,
   Update,
   Winner,
 } from '../workflows/engine/workflow-context.ts'
-export type { SagaOptions } from '../workflows/engine/workflow-options.ts'
-export type { TypedSaga, TypedSagaHandle } from '../workflows/api/typed-signals.ts'
-export type { SagaHandle, SignalOptions } from '../workflows/api/workflow.ts'
+export type { WorkflowOptions } from '../workflows/engine/workflow-options.ts'
+export type { TypedWorkflowContext, TypedWorkflow } from '../workflows/api/typed-signals.ts'
+export type { Workflow, SignalOptions } from '../workflows/api/workflow.ts'
 export type { StartOptions } from '../workflows/commits/start-options.ts'
 export type { SignalOutcome } from '../workflows/engine/signals.ts'
 export type { UnresolvedEffect } from '../workflows/model/run-record.ts'
-export type { SagaStatus, StepStatus } from '../workflows/model/workflow-status.ts'
-export type { SagaPage, SagaQuery } from '../workflows/api/workflow-search.ts'
-export type { SagaHistory, StepHistory } from '../workflows/api/workflow-history.ts'
+export type { WorkflowStatus, StepStatus } from '../workflows/model/workflow-status.ts'
+export type { WorkflowPage, WorkflowQuery } from '../workflows/api/workflow-search.ts'
+export type { WorkflowHistory, StepHistory } from '../workflows/api/workflow-history.ts'
 export type { Unfinished } from '../workflows/api/workflow-search.ts'
 export type { Inbox, InboxOptions } from './sql/inbox.ts'
 export type { SqlTransaction } from '../../core/contracts/sql-transaction.ts'

@@ -1,9 +1,9 @@
 // Public bug reports of similar products. Those that need a database are in `sql/sql-cases.test-support.ts`.
 import { expect, test } from 'vitest'
 import { aborted, eventually, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
-import { testSaga } from '../../testing/sagas/test-saga.ts'
+import { testWorkflow } from '../../testing/workflows/test-workflow.ts'
 import { digestOf } from '../../core/block/digest.ts'
-import { retryAfter, type Saga, TransactionService } from './index.ts'
+import { retryAfter, type WorkflowContext, TransactionService } from './index.ts'
 
 // powertools-lambda-typescript#2692
 test('a wrapped method keeps its object', () =>
@@ -40,24 +40,24 @@ test('calls without a key do not share an answer', () =>
 test('a step that keeps killing its process fails in the end', () =>
   simulate(async (app, bed) => {
     let starts = 0
-    const body = (saga: Saga) =>
+    const body = (saga: WorkflowContext) =>
       saga.step('resize', ({ signal }) => (++starts > 25 ? 'ran' : aborted(signal)))
     const service = new TransactionService(app)
-    const { id } = await service.saga('upload').start(null)
+    const { id } = await service.open('upload').start(null)
     for (let round = 1; round <= 25; round++) {
       const victim = bed.spawn(`victim-${round}`, async (other) => {
-        new TransactionService({ ...other, ttl: '1s' }).saga('upload', body)
+        new TransactionService({ ...other, ttl: '1s' }).open('upload', body)
       })
       await eventually(app.world, () => expect(starts).toBe(round))
       victim.crash()
     }
-    await expect(service.saga('upload', body).result(id)).rejects.toThrow('interrupted 25 times')
+    await expect(service.open('upload', body).result(id)).rejects.toThrow('interrupted 25 times')
   }))
 
 // dbos-transact-py#688
 test('parallel branches get their own results when a replay reaches them in another order', () =>
   simulate(async (app) => {
-    const trip = new TransactionService(app).saga('trip', async (saga) => {
+    const trip = new TransactionService(app).open('trip', async (saga) => {
       const results = await Promise.all(
         [300, 200, 100].map(async (ms) => {
           await saga.step(`wait ${ms}`, () => sleep(app.world, ms))
@@ -72,9 +72,9 @@ test('parallel branches get their own results when a replay reaches them in anot
 
 // dbos-transact-ts#451 and #903
 test('timeouts do not begin again with a replay, and that of a parent ends its child', () =>
-  testSaga(async ({ althing: { transactions }, sleep }) => {
-    const child = transactions.saga('child', (saga) => saga.waitFor('never'))
-    const parent = transactions.saga('parent', async (saga) => {
+  testWorkflow(async ({ althing: { transactions }, sleep }) => {
+    const child = transactions.open('child', (saga) => saga.waitFor('never'))
+    const parent = transactions.open('parent', async (saga) => {
       saga.setState(await saga.waitFor('go', { timeout: '2d' }).catch(() => 'late'))
       await saga.child('wait', child, null, { id: 'c' })
     })
@@ -93,7 +93,7 @@ test('timeouts do not begin again with a replay, and that of a parent ends its c
 // dbos-transact-py#667
 test('no pause follows the last attempt', () =>
   simulate(async (app) => {
-    const trip = new TransactionService(app).saga('trip', (saga) =>
+    const trip = new TransactionService(app).open('trip', (saga) =>
       saga.step('book', () => Promise.reject(retryAfter('1m', 'busy')), { attempts: 1 }),
     )
     const { id } = await trip.start(null)
@@ -109,7 +109,7 @@ test.each([
   [new Error('fetch failed', { cause: new Error('no such host') }), 'fetch failed: no such host'],
 ])('the reason of a failure is readable, whatever was thrown (%#)', (thrown, text) =>
   simulate(async (app) => {
-    const trip = new TransactionService(app).saga('trip', (saga) =>
+    const trip = new TransactionService(app).open('trip', (saga) =>
       saga.step('book', () => Promise.reject(thrown), { attempts: 1 }),
     )
     await expect(trip.run(null, { timeout: '5s' })).rejects.toThrow(text)
@@ -119,7 +119,7 @@ test.each([
 // temporalio/sdk-typescript#797
 test('a loop that forgets to await its sleep parks only its saga', () =>
   simulate(async (app) => {
-    const loop = new TransactionService(app).saga('loop', async (saga) => {
+    const loop = new TransactionService(app).open('loop', async (saga) => {
       for (;;) void saga.sleep('year', '365d')
     })
     const { id } = await loop.start(null)
@@ -133,7 +133,7 @@ test("options under another product's names are refused", () =>
   simulate(async (app) => {
     const service = new TransactionService(app)
     const options: object = { workflowId: '7' }
-    await expect(service.saga('a').start(0, options)).rejects.toThrow('workflowId')
+    await expect(service.open('a').start(0, options)).rejects.toThrow('workflowId')
     await expect(service.once('a', { ...options, key: 'k' }, () => 1)).rejects.toThrow('workflowId')
   }))
 
@@ -142,13 +142,13 @@ test('a misspelt option does not leave a step without its compensation or its ti
     const service = new TransactionService(app)
     const options: object = { undo: () => {} }
     const bodies = [
-      (saga: Saga) => saga.step('book', () => 1, options),
-      (saga: Saga) => saga.waitFor('approval', options),
-      (saga: Saga) => saga.lock('room', options),
+      (saga: WorkflowContext) => saga.step('book', () => 1, options),
+      (saga: WorkflowContext) => saga.waitFor('approval', options),
+      (saga: WorkflowContext) => saga.lock('room', options),
     ]
     for (const [i, body] of bodies.entries())
       await expect(
-        service.saga<null, unknown>(`trip-${i}`, body).run(null, { timeout: '5s' }),
+        service.open<null, unknown>(`trip-${i}`, body).run(null, { timeout: '5s' }),
       ).rejects.toThrow('undo is not')
     expect(() => service.choreography('trip', ['book'], { book: { ...options, run: () => 1 } })).toThrow(
       'undo',

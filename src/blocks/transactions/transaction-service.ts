@@ -82,7 +82,7 @@ export class TransactionService extends WorkflowService {
     steps: Readonly<Record<string, OwnStep<Input>>> = {},
     options: WorkflowOptions = {},
   ): Workflow<Input, StepResults> {
-    checkOptionNames(this.world, options, workflowOptionNames)
+    checkOptionNames(options, workflowOptionNames)
     checkOrder(order, steps)
     const stops = Object.entries(steps).map(([own, step]) => {
       const next = order[order.indexOf(own) + 1]

@@ -13,7 +13,7 @@ import { QueueService } from '../queues/queue-service.ts'
 import { accountsPrefix, storeBank } from './sim/bank.ts'
 import { commitProtocols } from './commit/coordinator.ts'
 import { expectContract } from './commit/participant-contract.test-support.ts'
-import type { Saga } from '../workflows/engine/workflow-context.ts'
+import type { WorkflowContext } from '../workflows/engine/workflow-context.ts'
 import { TransactionService } from './transaction-service.ts'
 
 const accountAt =
@@ -73,7 +73,7 @@ describe('transactions', () => {
   test('a saga resumes in another process, and repeats only the step that was interrupted', () =>
     withBed(async (app, bed) => {
       const keys: string[] = []
-      const body = (place: string) => async (saga: Saga) => [
+      const body = (place: string) => async (saga: WorkflowContext) => [
         await saga.step('first', () => place),
         await saga.step('second', ({ key, signal }) => {
           keys.push(key)
@@ -82,13 +82,13 @@ describe('transactions', () => {
       ]
       const other = bed.spawn(
         'other',
-        async (there) => void new TransactionService({ ...there, ttl: '2s' }).saga('trip', body('there')),
+        async (there) => void new TransactionService({ ...there, ttl: '2s' }).open('trip', body('there')),
       )
       await using service = patient(app)
-      const { id } = await service.saga('trip').start(null)
+      const { id } = await service.open('trip').start(null)
       await eventually(app.world, () => expect(keys).not.toEqual([]))
       other.crash()
-      expect(await service.saga('trip', body('here')).result(id)).toEqual(['there', 'here'])
+      expect(await service.open('trip', body('here')).result(id)).toEqual(['there', 'here'])
       expect(new Set(keys).size).toBe(1)
     }))
 

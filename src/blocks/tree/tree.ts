@@ -79,7 +79,7 @@ export class Tree extends Service {
   async session(
     options: { readonly ttl?: Duration; readonly signal?: AbortSignal } = {},
   ): Promise<TreeSession> {
-    checkOptionNames(this.world, options, ['ttl', 'signal'])
+    checkOptionNames(options, ['ttl', 'signal'])
     const { signal } = options
     const ttlMs = leaseTtlMs('ttl', options.ttl ?? treeDefaults.sessionTtl)
     this.assertOpen()
@@ -106,7 +106,7 @@ export class Tree extends Service {
     data: Uint8Array = new Uint8Array(0),
     options: CreateOptions & WriteOptions = {},
   ): Promise<string> {
-    options = callOptions(this.world, options, ['kind', 'sequential', 'session', 'ttl', ...writeNames])
+    options = callOptions(options, ['kind', 'sequential', 'session', 'ttl', ...writeNames])
     const { signal, timeoutMs, fence, ...rest } = options
     const [result] = await this.multi([{ op: 'create', path, data, ...rest }], { signal, timeoutMs, fence })
     return result?.path as string
@@ -129,7 +129,7 @@ export class Tree extends Service {
     data: Uint8Array,
     options: { readonly version?: number } & WriteOptions = {},
   ): Promise<number> {
-    options = callOptions(this.world, options, ['version', ...writeNames])
+    options = callOptions(options, ['version', ...writeNames])
     const { version, ...call } = options
     const [result] = await this.multi([{ op: 'set', path, data, ...versionOf(version) }], call)
     return result?.revision as number
@@ -157,7 +157,7 @@ export class Tree extends Service {
   }
 
   async #children(path: string, options?: ReadOptions) {
-    options = callOptions(this.world, options, readNames)
+    options = callOptions(options, readNames)
     checkPath(path)
     this.assertOpen()
     const { kvs, revision } = await readWholeRange(
@@ -175,7 +175,7 @@ export class Tree extends Service {
    * @throws `not-found` if it is missing, or `conflict` if it has children or `version` does not match.
    */
   async delete(path: string, options: { readonly version?: number } & WriteOptions = {}): Promise<void> {
-    options = callOptions(this.world, options, ['version', ...writeNames])
+    options = callOptions(options, ['version', ...writeNames])
     const { version, ...call } = options
     await this.multi([{ op: 'delete', path, ...versionOf(version) }], call)
     // The node is gone, whether this works or not; the next sweep sees to it.
@@ -190,10 +190,10 @@ export class Tree extends Service {
     operations: readonly TreeOperation[],
     options: WriteOptions = {},
   ): Promise<readonly TreeResult[]> {
-    options = callOptions(this.world, options, writeNames)
+    options = callOptions(options, writeNames)
     if (operations.length === 0 || operations.length > operationsMax)
       throw invalidArgument('operations', operations.length, `a list of 1 to ${operationsMax} operations`)
-    for (const operation of operations) checkOptionNames(this.world, operation, operationNames)
+    for (const operation of operations) checkOptionNames(operation, operationNames)
     const steps = operations.map(stepOf)
     this.assertOpen()
     return await commitSteps({ store: this.store, world: this.world }, steps, options)
@@ -215,7 +215,7 @@ export class Tree extends Service {
     kind: WatchKind,
     options: { readonly after: number } & WaitOptions,
   ): Promise<TreeEvent> {
-    checkOptionNames(this.world, options, ['after', 'waitTimeout', 'signal'])
+    checkOptionNames(options, ['after', 'waitTimeout', 'signal'])
     checkPath(path)
     if (!['data', 'exist', 'child'].includes(kind))
       throw invalidArgument('kind', kind, "'data', 'exist' or 'child'")
@@ -238,7 +238,7 @@ export class Tree extends Service {
     path: string,
     options: { readonly after?: number; readonly signal?: AbortSignal } = {},
   ): AsyncIterable<TreeChange> {
-    checkOptionNames(this.world, options, ['after', 'signal'])
+    checkOptionNames(options, ['after', 'signal'])
     checkPath(path)
     return eachWithAnySignal([options.signal, this.closing], (either) =>
       changesBelow(this.store, path, options.after, either),
@@ -250,7 +250,7 @@ export class Tree extends Service {
    * process that has a session.
    */
   async sweep(options: CallOptions = {}): Promise<number> {
-    options = callOptions(this.world, options)
+    options = callOptions(options)
     this.assertOpen()
     const range = prefixRange(containersPrefix)
     const { kvs } = await readWholeRange(this.store, { ...range, keysOnly: true }, options)
@@ -265,7 +265,7 @@ export class Tree extends Service {
     path: string,
     options: ReadOptions = {},
   ): Promise<{ readonly node: TreeNode | undefined; readonly revision: number }> {
-    options = callOptions(this.world, options, readNames)
+    options = callOptions(options, readNames)
     checkPath(path)
     this.assertOpen()
     const { reads, revision } = await readPaths(this.store, [path], options)

@@ -5,11 +5,11 @@ import { prefixRange } from '../../core/base/bytes.ts'
 import { putJson, readKeys, recordIn } from '../../core/block/key-operations.ts'
 import { eventually, keysUnder, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
-import { replaySaga } from '../../testing/sagas/replay-saga.ts'
-import { testSaga } from '../../testing/sagas/test-saga.ts'
+import { replayWorkflow } from '../../testing/workflows/replay-workflow.ts'
+import { testWorkflow } from '../../testing/workflows/test-workflow.ts'
 import { reject } from '../queues/job-errors.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
-import type { Saga } from './engine/workflow-context.ts'
+import type { WorkflowContext } from './engine/workflow-context.ts'
 import type { RunRecord } from './model/run-record.ts'
 import { keys } from './adapters/keys/run-keys.ts'
 import { payloadBytesMax } from './model/values.ts'
@@ -19,7 +19,7 @@ const tooLarge = 'x'.repeat(payloadBytesMax)
 const circular: Record<string, unknown> = {}
 circular['self'] = circular
 
-test.each<[string, (saga: Saga, child: Parameters<Saga['child']>[1]) => unknown]>([
+test.each<[string, (saga: WorkflowContext, child: Parameters<WorkflowContext['child']>[1]) => unknown]>([
   ['a large result', () => tooLarge],
   ['a large step result', (saga) => saga.step('a', () => tooLarge)],
   ['a circular step result', (saga) => saga.step('a', () => circular)],
@@ -34,11 +34,11 @@ test.each<[string, (saga: Saga, child: Parameters<Saga['child']>[1]) => unknown]
   ['a bad duration', (saga) => saga.sleep('a', Number.NaN)],
   ['a bad race', (saga) => saga.race({ a: Promise.resolve() })],
 ])('%s parks the workflow, until its own timeout rolls it back', (_, misuse) =>
-  testSaga(async ({ althing: { workflows, raw }, sleep: skip }) => {
+  testWorkflow(async ({ althing: { workflows, raw }, sleep: skip }) => {
     let refunds = 0
-    const order = workflows.saga('order', async (saga) => {
+    const order = workflows.open('order', async (saga) => {
       await saga.step('charge', () => {}, { compensate: () => refunds++ })
-      return await misuse(saga, workflows.saga('child'))
+      return await misuse(saga, workflows.open('child'))
     })
     await order.start(null, { id: '1', timeout: '5s' })
     await skip('2s')
@@ -67,7 +67,7 @@ test.each([
       const charge = () => sleep(app.world, 8_000).then(() => log.push('charge') && 'receipt')
       const compensate = (receipt: unknown) => log.push(`refund ${String(receipt)}`)
       const service = new TransactionService(app)
-      const pay = service.saga('pay', (saga) =>
+      const pay = service.open('pay', (saga) =>
         saga.step('charge', charge, { timeout: '1s', attempts: 2, stopTimeout, compensate }),
       )
       await expect(pay.run(null, { id: '1' })).rejects.toMatchObject({ cause: { code: 'timeout' } })
@@ -82,19 +82,19 @@ test.each([
 test('a drain stops between steps, unless this process awaits the result', () =>
   simulate(async (app) => {
     const pages: Record<string, number[]> = { started: [], awaited: [] }
-    const body = async (saga: Saga) => {
+    const body = async (saga: WorkflowContext) => {
       for (let page = 0; page < 4; page++)
         await saga.step('page', ({ attempt }) =>
           sleep(app.world, 2_000).then(() => pages[saga.id]?.push(attempt)),
         )
     }
     const first = new TransactionService(app)
-    await first.saga('import', body).start(null, { id: 'started' })
-    const awaited = first.saga('import').run(null, { id: 'awaited' })
+    await first.open('import', body).start(null, { id: 'started' })
+    const awaited = first.open('import').run(null, { id: 'awaited' })
     await sleep(app.world, 1_000)
     await Promise.all([first.drain(), awaited])
     expect(pages).toEqual({ started: [1], awaited: [1, 1, 1, 1] })
-    await new TransactionService(app).saga('import', body).result('started')
+    await new TransactionService(app).open('import', body).result('started')
     expect(pages['started']).toEqual([1, 1, 1, 1])
   }))
 
@@ -102,18 +102,18 @@ test.each([
   [effort(1_500_000, payloadBytesMax), false],
   [70_000, true],
 ])('values of %d bytes pass through steps, children and later runs (crashes: %s)', (bytes, crashes) =>
-  testSaga(
+  testWorkflow(
     async ({ althing: { workflows, raw }, sleep: skip }) => {
       // Quotes double with each encoding, and a part may end inside a surrogate pair.
       const text = '"😀x'.repeat(Math.floor((bytes - 3) / 7))
-      const echo = workflows.saga('echo', async (_, input: string) => input)
-      const body = async (saga: Saga, input: string): Promise<string> => {
+      const echo = workflows.open('echo', async (_, input: string) => input)
+      const body = async (saga: WorkflowContext, input: string): Promise<string> => {
         if (input.startsWith('1')) return await saga.continueAsNew(input.slice(1))
         return await saga.child('echo', echo, await saga.step('copy', () => `2${input}`))
       }
-      const relay = workflows.saga('relay', body)
+      const relay = workflows.open('relay', body)
       expect((await relay.run(`1${text}`, { id: '1' })) === `2${text}`).toBe(true)
-      await replaySaga(body, await relay.history('1'))
+      await replayWorkflow(body, await relay.history('1'))
       await skip(0)
       expect(await keysUnder(raw, keys.attachments)).toEqual([])
     },
@@ -124,9 +124,9 @@ test.each([
 test.each([1, 70_000])(
   'an unread signalWithStart starts the next run, with its input of %d characters',
   (length) =>
-    testSaga(
+    testWorkflow(
       async ({ althing: { workflows, raw }, sleep: skip }) => {
-        const digest = workflows.saga('digest', async (saga, input: string) => {
+        const digest = workflows.open('digest', async (saga, input: string) => {
           const events = [await saga.waitFor('event'), await saga.waitFor('event')]
           await saga.sleep('mail', '1m')
           return [input.length, ...events]
@@ -147,7 +147,7 @@ test('a large store is searched by its index, which catches up with workers that
   simulate(async (app) => {
     const { store, world } = app
     const service = new TransactionService(app)
-    const order = service.saga('order', async (saga) => {
+    const order = service.open('order', async (saga) => {
       await saga.pointOfNoReturn()
       await saga.step('ship', () => Promise.reject(reject('no')))
     })
@@ -182,9 +182,9 @@ test('a large store is searched by its index, which catches up with workers that
   }))
 
 test.each([true, false])('a workflow whose past sleep version 0.2 refused goes on (caught: %s)', (isCaught) =>
-  testSaga(async ({ althing: { workflows }, sleep: skip }) => {
+  testWorkflow(async ({ althing: { workflows }, sleep: skip }) => {
     let isOld = true
-    const order = workflows.saga('order', async (saga) => {
+    const order = workflows.open('order', async (saga) => {
       const remind = async () => await saga.sleep('remind', isOld ? durationArgument('duration', -1) : -1)
       await saga.step('charge', () => {})
       if (isCaught) await remind().catch(() => {})
@@ -200,10 +200,10 @@ test.each([true, false])('a workflow whose past sleep version 0.2 refused goes o
 )
 
 test("a rollback is parked while the code lacks a child's compensation", () =>
-  testSaga(async ({ althing: { workflows }, sleep: skip }) => {
+  testWorkflow(async ({ althing: { workflows }, sleep: skip }) => {
     let [hasRefund, refunds] = [true, 0]
-    const pay = workflows.saga('pay', async () => 'paid')
-    const order = workflows.saga('order', async (saga) => {
+    const pay = workflows.open('pay', async () => 'paid')
+    const order = workflows.open('order', async (saga) => {
       await saga.child('pay', pay, null, hasRefund ? { compensate: () => refunds++ } : {})
       await saga.waitFor('shipped')
     })

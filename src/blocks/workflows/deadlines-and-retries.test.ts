@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
-import { replaySaga } from '../../testing/sagas/replay-saga.ts'
-import { testSaga } from '../../testing/sagas/test-saga.ts'
+import { replayWorkflow } from '../../testing/workflows/replay-workflow.ts'
+import { testWorkflow } from '../../testing/workflows/test-workflow.ts'
 import { retryAfter } from '../queues/job-errors.ts'
-import type { Saga } from './engine/workflow-context.ts'
+import type { WorkflowContext } from './engine/workflow-context.ts'
 
 const hourMs = 3_600_000
 
-async function cart(saga: Saga): Promise<unknown> {
+async function cart(saga: WorkflowContext): Promise<unknown> {
   const [startMs, late, paid] = [saga.now(), saga.sleep('late', '10h'), saga.waitFor('paid')]
   for (let items = 0; ; items++) {
     const { name } = await saga.race({ late, paid, add: saga.waitFor('add') })
@@ -18,25 +18,25 @@ test.each([
   ['add', ['late', 3, 10]],
   ['paid', ['paid', 2, 6]],
 ])('a sleep or wait that lost a race joins the next with its deadline (%s)', (last, result) =>
-  testSaga(
+  testWorkflow(
     async ({ althing, sleep }) => {
-      const carts = althing.workflows.saga('cart', cart)
+      const carts = althing.workflows.open('cart', cart)
       await carts.start(null, { id: '1' })
       for (const signal of ['add', 'add', last]) {
         await sleep('2h')
         await carts.signal('1', signal)
       }
       expect(await carts.result('1')).toEqual(result)
-      await replaySaga(cart, await carts.history('1'))
+      await replayWorkflow(cart, await carts.history('1'))
     },
     { crashes: true },
   ),
 )
 
 test('awaiting the loser of a race parks the workflow, and a fix resumes it', () =>
-  testSaga(async ({ althing, sleep }) => {
+  testWorkflow(async ({ althing, sleep }) => {
     let isFixed = false
-    const booking = althing.workflows.saga('booking', async (saga) => {
+    const booking = althing.workflows.open('booking', async (saga) => {
       const paid = saga.waitFor('paid')
       await saga.race({ paid, remind: saga.sleep('remind', '1s') })
       return await (isFixed ? saga.waitFor('paid') : paid)
@@ -54,12 +54,12 @@ test('awaiting the loser of a race parks the workflow, and a fix resumes it', ()
   }))
 
 test('a postponed step or compensation uses no attempt, but other failures do', () =>
-  testSaga(async ({ althing }) => {
+  testWorkflow(async ({ althing }) => {
     const calls = { charge: 0, refund: 0 }
     const busy = () => retryAfter('1m', 'rate limited', { counts: false })
     const charge = () => Promise.reject(++calls.charge <= 5 ? busy() : new Error('down'))
     const compensate = () => ++calls.refund <= 5 && Promise.reject(busy())
-    const pay = althing.workflows.saga('pay', (saga) => saga.step('charge', charge, { compensate }), {
+    const pay = althing.workflows.open('pay', (saga) => saga.step('charge', charge, { compensate }), {
       parkAfter: 2,
     })
     await expect(pay.run(null)).rejects.toThrow('down')
@@ -67,14 +67,14 @@ test('a postponed step or compensation uses no attempt, but other failures do', 
   }))
 
 test.each(['step', 'transaction', 'choreography'])('a %s waits for its backoff', (kind) =>
-  testSaga(async ({ althing: { workflows }, sleep }) => {
+  testWorkflow(async ({ althing: { workflows }, sleep }) => {
     let calls = 0
     const run = () => (++calls < 3 ? Promise.reject(new Error('down')) : 'paid')
     const options = { backoff: { first: '1h', max: '1h' } }
     const pay =
       kind === 'choreography'
         ? workflows.choreography('pay', ['charge'], { charge: { run, ...options } })
-        : workflows.saga('pay', (saga) =>
+        : workflows.open('pay', (saga) =>
             kind === 'step' ? saga.step('charge', run, options) : saga.transaction('charge', run, options),
           )
     await pay.start(null, { id: '1' })
@@ -88,9 +88,9 @@ test.each(['step', 'transaction', 'choreography'])('a %s waits for its backoff',
 test.each(['completed', 'aborted'])(
   'a workflow that has %s reports the signals that it did not read',
   (state) =>
-    testSaga(
+    testWorkflow(
       async ({ althing: { workflows }, sleep }) => {
-        const booking = workflows.saga('booking', async (saga) => {
+        const booking = workflows.open('booking', async (saga) => {
           await saga.waitFor('guest')
           await saga.sleep('release', '1h')
           if (state === 'aborted') throw new Error('expired')
@@ -110,9 +110,9 @@ test.each(['completed', 'aborted'])(
 )
 
 test('a replay repeats no id that a step has drawn, and keeps the state that a step has set', () =>
-  testSaga(
+  testWorkflow(
     async ({ althing }) => {
-      const plan = althing.workflows.saga('plan', async (saga) => {
+      const plan = althing.workflows.open('plan', async (saga) => {
         saga.setState('new')
         const ids = await Promise.all([
           saga.step('retried', ({ attempt }) =>
@@ -134,9 +134,9 @@ test('a replay repeats no id that a step has drawn, and keeps the state that a s
   ))
 
 test('each compensation draws its own id, and the same one when it is retried', () =>
-  testSaga(async ({ althing }) => {
+  testWorkflow(async ({ althing }) => {
     const ids: string[] = []
-    const plan = althing.workflows.saga('plan', async (saga) => {
+    const plan = althing.workflows.open('plan', async (saga) => {
       const compensate = () => ids.push(saga.uuid()) === 2 && Promise.reject(new Error('down'))
       for (const name of ['deposit', 'rest']) await saga.step(name, () => {}, { compensate })
       throw new Error('sold out')
@@ -146,9 +146,9 @@ test('each compensation draws its own id, and the same one when it is retried', 
   }))
 
 test('parallel races share a deadline', () =>
-  testSaga(
+  testWorkflow(
     async ({ althing }) => {
-      const bill = althing.workflows.saga('bill', async (saga) => {
+      const bill = althing.workflows.open('bill', async (saga) => {
         const late = saga.sleep('late', '1d')
         const races = ['ada', 'bob'].map((guest) => saga.race({ late, paid: saga.waitFor(guest) }))
         return (await Promise.all(races)).map(({ name }) => name)

@@ -3,11 +3,11 @@ import { expect, test } from 'vitest'
 import { putJson, readKeys } from '../../core/block/key-operations.ts'
 import { type App, eventually, overriding, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
-import { testSaga } from '../../testing/sagas/test-saga.ts'
+import { testWorkflow } from '../../testing/workflows/test-workflow.ts'
 import { retryAfter } from '../queues/job-errors.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 import { headIn, PagedRun } from './adapters/keys/paged-run.ts'
-import type { Saga } from './engine/workflow-context.ts'
+import type { WorkflowContext } from './engine/workflow-context.ts'
 import { keys } from './adapters/keys/run-keys.ts'
 
 const times = <T>(count: number, each: (i: number) => Promise<T>) =>
@@ -32,7 +32,7 @@ function counting(app: App, read: string[]): TransactionService {
 const countUnder = (read: readonly string[], prefix: string) =>
   read.filter((key) => key.startsWith(prefix)).length
 
-async function echo(saga: Saga): Promise<never> {
+async function echo(saga: WorkflowContext): Promise<never> {
   for (let heard = 1; ; heard++) await (await saga.waitForUpdate('say')).reply(heard)
 }
 
@@ -41,29 +41,29 @@ test('a long run stays on its worker, and moves when that is gone', () =>
     const replays: TransactionService[] = []
     const services = [0, 1, 2].map(() => new TransactionService(app))
     for (const service of services)
-      service.saga('chat', async (saga) => {
+      service.open('chat', async (saga) => {
         replays.push(service)
         await times(200, () => saga.step('fill', () => 1))
         await saga.sleep('rest', '2m')
         return await echo(saga)
       })
     await sleep(app.world, 2_000)
-    await services[2]?.saga('chat').start(null, { id: '1' })
+    await services[2]?.open('chat').start(null, { id: '1' })
     await sleep(app.world, 125_000)
     for (let i = 1; i <= 6; i++) {
-      expect(await services[i % 3]?.saga('chat').update('1', 'say', 0, { timeoutMs: 240 })).toBe(i)
+      expect(await services[i % 3]?.open('chat').update('1', 'say', 0, { timeoutMs: 240 })).toBe(i)
       await sleep(app.world, 500)
     }
     expect(replays.length).toBe(1)
     await replays[0]?.close()
-    expect(await new TransactionService(app).saga('chat').update('1', 'say', 0, { timeoutMs: 1_000 })).toBe(7)
+    expect(await new TransactionService(app).open('chat').update('1', 'say', 0, { timeoutMs: 1_000 })).toBe(7)
   }))
 
 test('workers that take turns read only the new pages', () =>
   simulate(async (app) => {
     const read: string[] = []
     const chats = [0, 1].map(() =>
-      counting(app, read).saga('chat', async (saga) => {
+      counting(app, read).open('chat', async (saga) => {
         for (let i = 0; i < 30; i++) await saga.step('fill', () => 'x'.repeat(2_000))
         return await echo(saga)
       }),
@@ -78,8 +78,8 @@ test('workers that take turns read only the new pages', () =>
   }))
 
 test('cached pages are dropped if the stored history has taken another course', () =>
-  testSaga(async ({ althing: { workflows, raw } }) => {
-    const flow = workflows.saga('flow', async (saga) => {
+  testWorkflow(async ({ althing: { workflows, raw } }) => {
+    const flow = workflows.open('flow', async (saga) => {
       for (const name of ['a', 'b']) await saga.step(name, () => 'x'.repeat(3_000))
     })
     await flow.run(null, { id: '1' })
@@ -98,9 +98,9 @@ test.each([
   [40, 1, 0],
   [3, 250_000, 1],
 ])('the cache is bounded by bytes: %d runs with results of %d bytes', (runs, bytes, replays) =>
-  testSaga(async ({ althing, sleep: skip }) => {
+  testWorkflow(async ({ althing, sleep: skip }) => {
     let calls = 0
-    const chat = althing.workflows.saga('chat', async (saga) => {
+    const chat = althing.workflows.open('chat', async (saga) => {
       calls += 1
       await times(50, (i) => saga.step('fill', () => String(i).padEnd(bytes)))
       return await echo(saga)
@@ -114,16 +114,16 @@ test.each([
 test('children that end together wake their parent once', () =>
   simulate(async (app) => {
     const service = new TransactionService(app)
-    const body = (saga: Saga) => times(100, (i) => saga.child('pay', service.saga('child'), i))
+    const body = (saga: WorkflowContext) => times(100, (i) => saga.child('pay', service.open('child'), i))
     const first = new TransactionService(app)
-    await first.saga('parent', body).start(null, { id: '1' })
+    await first.open('parent', body).start(null, { id: '1' })
     await sleep(app.world, 5_000)
     await first.close()
-    service.saga('child', async (_, i) => i)
+    service.open('child', async (_, i) => i)
     await sleep(app.world, 5_000)
     const read: string[] = []
-    counting(app, read).saga('parent', body)
-    expect(await service.saga('parent').result('1')).toEqual([...Array(100).keys()])
+    counting(app, read).open('parent', body)
+    expect(await service.open('parent').result('1')).toEqual([...Array(100).keys()])
     await sleep(app.world, 5_000)
     expect(countUnder(read, keys.cancels)).toBe(1)
   }))
@@ -131,10 +131,10 @@ test('children that end together wake their parent once', () =>
 test('a new signal is read without the unread ones, and none is missed', () =>
   simulate(async (app) => {
     const read: string[] = []
-    const cart = counting(app, read).saga('cart', (saga) => times(6, () => saga.waitFor('pay')))
+    const cart = counting(app, read).open('cart', (saga) => times(6, () => saga.waitFor('pay')))
     await cart.start(null, { id: '1' })
     await sleep(app.world, 1_000)
-    const other = new TransactionService(app).saga('cart')
+    const other = new TransactionService(app).open('cart')
     await times(60, (i) => other.signal('1', 'add', i))
     await sleep(app.world, 2_000)
     read.length = 0
@@ -154,9 +154,9 @@ test('a new signal is read without the unread ones, and none is missed', () =>
   }))
 
 test('an operator retries more failing steps than one transaction holds', () =>
-  testSaga(async ({ althing, sleep: skip }) => {
+  testWorkflow(async ({ althing, sleep: skip }) => {
     let isDown = true
-    const mailing = althing.workflows.saga('mailing', (saga) =>
+    const mailing = althing.workflows.open('mailing', (saga) =>
       times(100, () =>
         saga.step('send', ({ heartbeat }) => {
           if (isDown) throw (heartbeat('x'.repeat(50_000)), retryAfter('1d', 'down'))

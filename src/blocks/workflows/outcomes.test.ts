@@ -1,10 +1,10 @@
 // Stops, deadlocks, replayed values and the losers of races.
 import { expect, test } from 'vitest'
 import { aborted, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
-import { replaySaga } from '../../testing/sagas/replay-saga.ts'
-import { testSaga } from '../../testing/sagas/test-saga.ts'
+import { replayWorkflow } from '../../testing/workflows/replay-workflow.ts'
+import { testWorkflow } from '../../testing/workflows/test-workflow.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
-import type { Saga } from './engine/workflow-context.ts'
+import type { WorkflowContext } from './engine/workflow-context.ts'
 
 test.each([
   ['cancel', 'agent', 100],
@@ -17,7 +17,7 @@ test.each([
     const stopped: string[] = []
     const services = [0, 1, 2].map(() => new TransactionService(app))
     for (const service of services) {
-      const agent = service.saga(
+      const agent = service.open(
         'agent',
         (saga) =>
           saga.step('think', ({ signal }) => aborted(signal).then(() => stopped.push(saga.id)), {
@@ -26,10 +26,10 @@ test.each([
           }),
         { abortOnCancel: action === 'cancel' },
       )
-      service.saga('parent', (saga) => saga.child('ask', agent, null, { id: saga.id }))
+      service.open('parent', (saga) => saga.child('ask', agent, null, { id: saga.id }))
       await sleep(app.world, 300)
     }
-    const flow = (services[2] as TransactionService).saga(name)
+    const flow = (services[2] as TransactionService).open(name)
     for (const id of ['other', '1']) await flow.start(null, { id })
     await sleep(app.world, afterMs)
     await flow[action]('1')
@@ -43,7 +43,7 @@ test.each([
 test('by default, a cancellation lets a silent step finish, and compensates its result', () =>
   simulate(async (app) => {
     const refunded: unknown[] = []
-    const flow = new TransactionService(app).saga('order', async (saga) => {
+    const flow = new TransactionService(app).open('order', async (saga) => {
       await saga.step(
         'charge',
         ({ signal }) => sleep(app.world, 5_000).then(() => (signal.aborted ? 'aborted' : 'paid')),
@@ -62,7 +62,7 @@ test('by default, a cancellation lets a silent step finish, and compensates its 
 
 type Plan = { readonly first: string; readonly next: string; readonly wait: string; readonly leaves?: string }
 
-async function transfer(saga: Saga, { first, next, wait, leaves }: Plan): Promise<void> {
+async function transfer(saga: WorkflowContext, { first, next, wait, leaves }: Plan): Promise<void> {
   await saga.lock(first)
   await saga.sleep('check', '1s')
   const second = saga.lock(next, { waitTimeout: wait, failCycles: true })
@@ -76,7 +76,7 @@ test.each([
   ['is left to a timeout that ends it', { wait: '2h' }, '8s', ['completed', 'aborted']],
 ])('a cycle of locks %s', (_, plan, timeout, states) =>
   simulate(async (app) => {
-    const flow = new TransactionService(app).saga('transfer', transfer)
+    const flow = new TransactionService(app).open('transfer', transfer)
     await flow.start({ first: 'x', next: 'y', wait: '1h' }, { id: 'a' })
     await flow.start({ first: 'y', next: 'x', ...plan }, { id: 'b', timeout })
     await sleep(app.world, 12_000)
@@ -88,7 +88,7 @@ test.each([true, false])(
   'without failCycles, a deadlock lasts until a cancel (%s) or its timeout',
   (cancels) =>
     simulate(async (app) => {
-      const flow = new TransactionService(app).saga('transfer', async (saga, next: string) => {
+      const flow = new TransactionService(app).open('transfer', async (saga, next: string) => {
         await saga.lock(saga.id)
         await saga.sleep('check', '1s')
         await saga.lock(next, { waitTimeout: next === 'b' ? '15s' : '1h' })
@@ -101,11 +101,11 @@ test.each([true, false])(
 )
 
 test("a child that wants its parent's lock names the cycle", () =>
-  testSaga(
+  testWorkflow(
     async ({ althing: { workflows }, now }) => {
       const startMs = now()
-      const pay = workflows.saga('pay', (saga) => saga.lock('ada', { waitTimeout: '1h', failCycles: true }))
-      const order = workflows.saga('order', (saga) =>
+      const pay = workflows.open('pay', (saga) => saga.lock('ada', { waitTimeout: '1h', failCycles: true }))
+      const order = workflows.open('order', (saga) =>
         saga.lock('ada').then(() => saga.child('pay', pay, null, { id: '2' })),
       )
       await expect(order.run(null, { id: '1' })).rejects.toThrow(
@@ -117,39 +117,39 @@ test("a child that wants its parent's lock names the cycle", () =>
   ))
 
 test('a replay draws the same values beside a step that draws too', () =>
-  testSaga(async ({ althing }) => {
+  testWorkflow(async ({ althing }) => {
     const seen = new Set<string>()
-    const body = async (saga: Saga) => {
+    const body = async (saga: WorkflowContext) => {
       const [first, id] = [saga.step('first', () => saga.uuid()), saga.uuid()]
       await first
       seen.add(id + saga.uuid())
       await saga.sleep('rest', '1h')
     }
-    const flow = althing.workflows.saga('flow', body)
+    const flow = althing.workflows.open('flow', body)
     await flow.run(null, { id: '1' })
-    await replaySaga(body, await flow.history('1'))
+    await replayWorkflow(body, await flow.history('1'))
     expect(seen.size).toBe(1)
   }))
 
-test.each<[string, (saga: Saga) => unknown, boolean]>([
+test.each<[string, (saga: WorkflowContext) => unknown, boolean]>([
   ['another uuid', (saga) => saga.uuid(), true],
   ['a guarded uuid', (saga) => saga.patched('trace') && saga.uuid(), false],
   ['a random number', (saga) => saga.random(), false],
 ])('a deploy that draws %s first never changes an id', (_, added, parks) =>
-  testSaga(async ({ althing, sleep: skip }) => {
+  testWorkflow(async ({ althing, sleep: skip }) => {
     let isDeployed = false
-    const body = async (saga: Saga) => {
+    const body = async (saga: WorkflowContext) => {
       if (isDeployed) added(saga)
       const id = saga.uuid()
       const reserved = await saga.step('reserve', () => id)
       await saga.waitFor('go')
       return reserved === id
     }
-    const order = althing.workflows.saga('order', body)
+    const order = althing.workflows.open('order', body)
     await order.start(null, { id: '1' })
     await skip('1m')
     isDeployed = true
-    if (parks) await expect(replaySaga(body, await order.history('1'))).rejects.toThrow('saga.uuid()')
+    if (parks) await expect(replayWorkflow(body, await order.history('1'))).rejects.toThrow('saga.uuid()')
     await order.signal('1', 'go')
     await skip('1m')
     expect((await order.status('1')).state).toBe(parks ? 'running' : 'completed')
@@ -162,9 +162,9 @@ test.each<[string, (saga: Saga) => unknown, boolean]>([
 test.each([false, true])(
   'a deploy that draws more parks no saga that has only waited (published: %s)',
   (publishes) =>
-    testSaga(async ({ althing, sleep: skip }) => {
+    testWorkflow(async ({ althing, sleep: skip }) => {
       let isDeployed = false
-      const body = async (saga: Saga) => {
+      const body = async (saga: WorkflowContext) => {
         await saga.step('check', () => {})
         if (isDeployed) saga.uuid()
         const id = saga.uuid()
@@ -174,11 +174,11 @@ test.each([false, true])(
         await saga.sleep('rest', '1h')
         return reserved === id
       }
-      const order = althing.workflows.saga('order', body)
+      const order = althing.workflows.open('order', body)
       await order.start(null, { id: '1' })
       await skip('1m')
       isDeployed = true
-      const replay = replaySaga(body, await order.history('1'))
+      const replay = replayWorkflow(body, await order.history('1'))
       await (publishes ? expect(replay).rejects.toThrow('saga.uuid()') : replay)
       await order.signal('1', 'go')
       await skip('2h')
@@ -189,7 +189,7 @@ test.each([false, true])(
 test('compensateLosers undoes a tie and a late finisher before the race settles', () =>
   simulate(async (app) => {
     const log: string[] = []
-    const trip = new TransactionService(app).saga('trip', async (saga) => {
+    const trip = new TransactionService(app).open('trip', async (saga) => {
       const book = (name: string, ms: number) =>
         saga.step(name, () => (ms === 0 ? name : sleep(app.world, ms).then(() => name)), {
           compensate: (result, { attempt }) =>
@@ -213,8 +213,8 @@ test.each([true, false])(
   (abortOnCancel) =>
     simulate(async (app) => {
       const service = new TransactionService(app)
-      const child = service.saga('child', (saga) => saga.waitFor('never'))
-      const parent = service.saga(
+      const child = service.open('child', (saga) => saga.waitFor('never'))
+      const parent = service.open(
         'parent',
         (saga) =>
           Promise.all([

@@ -4,7 +4,7 @@ import { type App, keysUnder, simulate, sleep } from '../../core/block/test-bed.
 import { reject } from '../queues/job-errors.ts'
 import { QueueOverview } from '../queues/queue-overview.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
-import type { Saga } from './engine/workflow-context.ts'
+import type { WorkflowContext } from './engine/workflow-context.ts'
 import type { RunRecord } from './model/run-record.ts'
 import { keys } from './adapters/keys/run-keys.ts'
 
@@ -16,7 +16,7 @@ function setUp(app: App) {
     if (broken.has(what)) throw new Error(`${what} is broken`)
     return 'ok'
   }
-  const step = (saga: Saga, name: string, ms = 0) =>
+  const step = (saga: WorkflowContext, name: string, ms = 0) =>
     saga.step(name, () => sleep(app.world, ms).then(() => note(name)), {
       compensate: (result) => note(`undo ${name} ${result}`),
     })
@@ -27,7 +27,7 @@ test('a failure undoes the steps newest first, after parallel ones have ended', 
   simulate(async (app) => {
     const { service, log, broken, step } = setUp(app)
     broken.add('c')
-    const trip = service.saga('trip', async (saga) => {
+    const trip = service.open('trip', async (saga) => {
       await step(saga, 'a')
       await Promise.all([step(saga, 'b', 5_000).then(() => step(saga, 'never')), step(saga, 'c')])
     })
@@ -41,7 +41,7 @@ test('a failure undoes the steps newest first, after parallel ones have ended', 
 test('a rejected step is neither repeated nor undone, and the saga may go another way', () =>
   simulate(async (app) => {
     const { service, log, note, step } = setUp(app)
-    const trip = service.saga('trip', async (saga) => {
+    const trip = service.open('trip', async (saga) => {
       await saga
         .step('fly', () => Promise.reject(reject(note('fly'))), { compensate: () => note('refund') })
         .catch(() => step(saga, 'train'))
@@ -54,22 +54,22 @@ test('a rejected step is neither repeated nor undone, and the saga may go anothe
 
 test('it sleeps and waits for days without holding a process', () =>
   simulate(async (app, bed) => {
-    const body = async (saga: Saga) => {
+    const body = async (saga: WorkflowContext) => {
       await saga.sleep('think', '3d')
       return [await saga.waitFor('early'), await saga.waitFor('approval', { timeout: '7d' })]
     }
     const first = new TransactionService(app)
-    const { id } = await first.saga('loan', body).start(null)
+    const { id } = await first.open('loan', body).start(null)
     await sleep(app.world, 60_000)
     expect([
-      await first.saga('loan').signal(id, 'early', 1, { key: 'one' }),
-      await first.saga('loan').signal(id, 'early', 2, { key: 'one' }),
+      await first.open('loan').signal(id, 'early', 1, { key: 'one' }),
+      await first.open('loan').signal(id, 'early', 2, { key: 'one' }),
     ]).toEqual([true, false])
     await first.drain()
-    expect((await first.saga('loan').status(id)).steps).toMatchObject([{ name: 'think', state: 'waiting' }])
+    expect((await first.open('loan').status(id)).steps).toMatchObject([{ name: 'think', state: 'waiting' }])
     await first.close()
     bed.process('app').clock.stepWall(3 * 86_400_000)
-    const loan = new TransactionService(app).saga('loan', body)
+    const loan = new TransactionService(app).open('loan', body)
     await sleep(app.world, 5_000)
     await loan.signal(id, 'approval', { by: 'ada' })
     expect(await loan.result(id)).toEqual([1, { by: 'ada' }])
@@ -79,7 +79,7 @@ test('it sleeps and waits for days without holding a process', () =>
     })
   }))
 
-test.each<[string, (saga: Saga) => Promise<unknown>]>([
+test.each<[string, (saga: WorkflowContext) => Promise<unknown>]>([
   ['no signal came in time', (saga) => saga.waitFor('approval', { timeout: '5s' })],
   ['its time was up', (saga) => saga.waitFor('approval')],
   ['its time was up', (saga) => saga.step('hang', () => new Promise(() => {}))],
@@ -87,13 +87,13 @@ test.each<[string, (saga: Saga) => Promise<unknown>]>([
 ])('it is undone with "%s"', (message, then) =>
   simulate(async (app) => {
     const { service, log, step } = setUp(app)
-    const trip = service.saga('trip', (saga) => step(saga, 'a').then(() => then(saga)))
+    const trip = service.open('trip', (saga) => step(saga, 'a').then(() => then(saga)))
     await expect(trip.run(null, { timeout: '1m' })).rejects.toThrow(message)
     expect(log).toEqual(['a', 'undo a ok'])
   }),
 )
 
-test.each<[string, (saga: Saga, step: ReturnType<typeof setUp>['step']) => unknown]>([
+test.each<[string, (saga: WorkflowContext, step: ReturnType<typeof setUp>['step']) => unknown]>([
   ['its end', () => {}],
   ['the next step', (saga, step) => step(saga, 'b')],
   ['the point of no return', (saga) => saga.pointOfNoReturn()],
@@ -101,7 +101,7 @@ test.each<[string, (saga: Saga, step: ReturnType<typeof setUp>['step']) => unkno
 ])('a cancellation during the step before %s undoes it', (_, then) =>
   simulate(async (app) => {
     const { service, log, step } = setUp(app)
-    const trip = service.saga('trip', (saga) => step(saga, 'a', 5_000).then(() => then(saga, step)))
+    const trip = service.open('trip', (saga) => step(saga, 'a', 5_000).then(() => then(saga, step)))
     const { id } = await trip.start(null)
     await sleep(app.world, 2_000)
     expect(await trip.cancel(id)).toBe(true)
@@ -121,12 +121,12 @@ test.each([
     simulate(async (app) => {
       const { service, log, broken, step } = setUp(app)
       broken.add('b').add('undo a ok')
-      const body = async (saga: Saga) => {
+      const body = async (saga: WorkflowContext) => {
         await step(saga, 'a')
         if (isFinal) await saga.pointOfNoReturn()
         await step(saga, 'b')
       }
-      const trip = service.saga('trip', body, { parkAfter: 5 })
+      const trip = service.open('trip', body, { parkAfter: 5 })
       const { id } = await trip.start(null)
       await sleep(app.world, 60_000)
       const stuck = isFinal ? 'b' : 'undo a ok'
@@ -146,11 +146,11 @@ test('a compensation that new code has dropped is parked, not forgotten', () =>
   simulate(async (app) => {
     const { service, step } = setUp(app)
     const { id } = await service
-      .saga('trip', (saga) => step(saga, 'old').then(() => saga.waitFor('go')))
+      .open('trip', (saga) => step(saga, 'old').then(() => saga.waitFor('go')))
       .start(null)
     await sleep(app.world, 2_000)
     await service.close()
-    const trip = new TransactionService(app).saga('trip', (saga) => saga.waitFor('go'))
+    const trip = new TransactionService(app).open('trip', (saga) => saga.waitFor('go'))
     await trip.cancel(id)
     await sleep(app.world, 2_000)
     expect((await trip.status(id)).parked).toContain('no longer reaches this step')
@@ -159,7 +159,7 @@ test('a compensation that new code has dropped is parked, not forgotten', () =>
 test('a lock is held until its saga ends, and a waiter that gives up does not free it', () =>
   simulate(async (app) => {
     const service = new TransactionService(app)
-    const edit = service.saga('edit', async (saga, wait: string) => {
+    const edit = service.open('edit', async (saga, wait: string) => {
       const { token } = await saga.lock('orders/7', { waitTimeout: wait })
       await saga.sleep('work', '20s')
       return token
@@ -205,7 +205,7 @@ test.each([0, 1])(
       const path = `${keys.open}trip/7`
       const stored = async () =>
         (await readKeys(app.store, [path])).map((kv) => kv && recordIn<RunRecord>(kv))[0]
-      const trip = new TransactionService(app).saga('trip', async (saga) => {
+      const trip = new TransactionService(app).open('trip', async (saga) => {
         for (const name of ['a', 'b'])
           await saga.step(name, ({ key }) => void steps.add(key), {
             async compensate(_, { key, stepKey, attempt }) {
@@ -233,7 +233,7 @@ const raise = (error: Error) => (): never => {
   throw error
 }
 
-test.each<[string, 'before' | 'after', (saga: Saga) => unknown]>([
+test.each<[string, 'before' | 'after', (saga: WorkflowContext) => unknown]>([
   ['TypeError', 'before', raise(new TypeError('no card'))],
   ['TypeError', 'after', raise(new TypeError('no card'))],
   ['new check', 'before', raise(new Error('no card'))],
@@ -243,7 +243,7 @@ test.each<[string, 'before' | 'after', (saga: Saga) => unknown]>([
     const { service, log, step } = setUp(app)
     const logged = vi.spyOn(app.world.logger, 'log')
     let brokenAt = ''
-    const order = service.saga('order', async (saga) => {
+    const order = service.open('order', async (saga) => {
       await step(saga, 'charge')
       if (brokenAt === 'before') bug(saga)
       await saga.waitFor('approval')
@@ -278,7 +278,7 @@ test.each(['cancelled', 'time was up'])(
   (why) =>
     simulate(async (app) => {
       const { service, log, step } = setUp(app)
-      const trip = service.saga('trip', (saga) =>
+      const trip = service.open('trip', (saga) =>
         Promise.all([step(saga, 'a'), Promise.reject(new TypeError('bug'))]),
       )
       const { id } = await trip.start(null, { timeout: '10s' })
@@ -292,14 +292,14 @@ test.each(['cancelled', 'time was up'])(
 test('a TypeError ends a saga before its first step, or inside reject', () =>
   simulate(async (app) => {
     const { service, step } = setUp(app)
-    await expect(service.saga('a', raise(new TypeError('no input'))).run(null)).rejects.toThrow('no input')
-    const body = (saga: Saga) => step(saga, 'a').then(raise(reject(new TypeError('meant'))))
-    await expect(service.saga('b', body).run(null)).rejects.toThrow('meant')
+    await expect(service.open('a', raise(new TypeError('no input'))).run(null)).rejects.toThrow('no input')
+    const body = (saga: WorkflowContext) => step(saga, 'a').then(raise(reject(new TypeError('meant'))))
+    await expect(service.open('b', body).run(null)).rejects.toThrow('meant')
   }))
 
 test('a saga and a choreography whose queues have one name keep to their own code', () =>
   simulate(async (app) => {
-    const saga = new TransactionService(app).saga('order/pay', async () => 'saga')
+    const saga = new TransactionService(app).open('order/pay', async () => 'saga')
     const flow = new TransactionService(app).choreography('order', ['pay'], { pay: { run: () => 'step' } })
     for (const _ of [1, 2, 3]) expect(await flow.run(null)).toEqual({ pay: 'step' })
     for (const _ of [1, 2, 3]) expect(await saga.run(null)).toBe('saga')
@@ -308,7 +308,7 @@ test('a saga and a choreography whose queues have one name keep to their own cod
 test('a Map or Set that loses its entries is warned of, once, and fails nothing', () =>
   simulate(async (app) => {
     const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-    const saga = new TransactionService(app).saga('a', async (own, size: number) => {
+    const saga = new TransactionService(app).open('a', async (own, size: number) => {
       await own.step('find', () => ({ empty: {}, found: new Set(['a', 'b'].slice(0, size)) }))
     })
     await saga.run(0)
@@ -323,7 +323,7 @@ test('a Map or Set that loses its entries is warned of, once, and fails nothing'
 
 test('the pages of an ended saga stay for keepFor, and go with its record', () =>
   simulate(async (app) => {
-    const measure = setUp(app).service.saga('measure', async (_saga, text: string) => text.length)
+    const measure = setUp(app).service.open('measure', async (_saga, text: string) => text.length)
     const input = 'x'.repeat(3_000)
     await measure.run(input, { id: 'm', keepFor: '1m' })
     await sleep(app.world, 59_000)

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { putJson } from '../../core/block/key-operations.ts'
-import { testSaga } from '../../testing/sagas/test-saga.ts'
+import { testWorkflow } from '../../testing/workflows/test-workflow.ts'
 
 const sample = JSON.parse(readFileSync(new URL('./testdata/workflow.json', import.meta.url), 'utf8')) as {
   readonly uuid: string
@@ -10,10 +10,10 @@ const sample = JSON.parse(readFileSync(new URL('./testdata/workflow.json', impor
 }
 
 test('a stored workflow with pages, mail, a patch and a child goes on', () =>
-  testSaga(async ({ althing: { transactions, raw } }) => {
+  testWorkflow(async ({ althing: { transactions, raw } }) => {
     await raw.txn({ then: Object.entries(sample.keys).map(([key, value]) => putJson(key, value)) })
-    const child = transactions.saga('child', (saga) => saga.waitFor('go'))
-    const parent = transactions.saga('parent', async (saga, input: string) => {
+    const child = transactions.open('child', (saga) => saga.waitFor('go'))
+    const parent = transactions.open('parent', async (saga, input: string) => {
       const results = [saga.patched('first'), saga.patched('later'), saga.uuid(), input]
       for (let i = 0; i < 15; i++) results.push(await saga.step('count', () => 'ran again'))
       const { value } = await saga.race({ a: saga.child('kid', child, null), b: saga.waitFor('never') })
@@ -37,13 +37,13 @@ test('a stored workflow with pages, mail, a patch and a child goes on', () =>
   }))
 
 test('a stored workflow with large values, an error, an update and a waiting next run goes on', () =>
-  testSaga(async ({ althing: { transactions, raw }, sleep }) => {
+  testWorkflow(async ({ althing: { transactions, raw }, sleep }) => {
     const packed = readFileSync(new URL('./testdata/large-workflow.json', import.meta.url), 'utf8')
     const stored = JSON.parse(
       packed.replace(/<x\*(\d+)>/g, (_, count) => 'x'.repeat(Number(count))),
     ) as object
     await raw.txn({ then: Object.entries(stored).map(([key, value]) => putJson(key, value)) })
-    const order = transactions.saga('order', async (saga, input: string) => {
+    const order = transactions.open('order', async (saga, input: string) => {
       if (input === 'next') return await saga.waitFor('late')
       const code = await saga
         .step('charge', () => 'ran again', { attempts: 1, compensate: () => {} })

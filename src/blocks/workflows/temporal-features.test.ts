@@ -2,27 +2,27 @@
 // Each runs with a crash before and after every commit. docs/start/comparison.md lists the differences.
 import { expect, test } from 'vitest'
 import { untilFired } from '../../core/contracts/waiting.ts'
-import { type SagaTest, testSaga } from '../../testing/sagas/test-saga.ts'
+import { type WorkflowTest, testWorkflow } from '../../testing/workflows/test-workflow.ts'
 import { reject } from '../queues/job-errors.ts'
 import type { TransactionService } from '../transactions/transaction-service.ts'
-import type { RunningStep, Saga } from './engine/workflow-context.ts'
+import type { RunningStep, WorkflowContext } from './engine/workflow-context.ts'
 
 function feature(
   names: string,
-  body: (workflows: TransactionService, context: SagaTest) => Promise<void>,
+  body: (workflows: TransactionService, context: WorkflowTest) => Promise<void>,
 ): void {
-  test(names, () => testSaga((context) => body(context.althing.workflows, context), { crashes: true }))
+  test(names, () => testWorkflow((context) => body(context.althing.workflows, context), { crashes: true }))
 }
 
 const id = '1'
-const blocked = (saga: Saga) => saga.waitFor('go')
+const blocked = (saga: WorkflowContext) => saga.waitFor('go')
 const messageOf = ({ message }: Error) => message
 
 feature(
   'activity/{basic_no_workflow_timeout,running_concurrently}, data_converter/{empty,json}',
   async (workflows) => {
     const values = [null, undefined, { a: [1, 'ü'] }]
-    const flow = workflows.saga('flow', async (saga) => {
+    const flow = workflows.open('flow', async (saga) => {
       expect(await Promise.all(values.map((value) => saga.step('echo', () => value)))).toStrictEqual(values)
     })
     expect(await flow.run(null)).toBeUndefined()
@@ -35,7 +35,7 @@ feature('activity/{retry_on_error,heartbeating}', async (workflows) => {
     throw new Error(Number(progress) >= 4 ? 'the last try' : 'an early try')
   }
   await expect(
-    workflows.saga('flow', (saga) => saga.step('count', count, { attempts: 5 })).run(null),
+    workflows.open('flow', (saga) => saga.step('count', count, { attempts: 5 })).run(null),
   ).rejects.toThrow('the last try')
 })
 
@@ -47,7 +47,7 @@ feature('activity/{cancel_try_cancel,cancel_wait_cancel}', async (workflows) => 
     await new Promise((resolve) => setTimeout(resolve, 10))
     running -= 1
   }
-  const flow = workflows.saga('flow', async (saga): Promise<void> => {
+  const flow = workflows.open('flow', async (saga): Promise<void> => {
     const step = saga.step('work', work, { compensate: () => (runningAtUndo = running) })
     throw reject((await saga.race({ step, stopped: blocked(saga) })).name)
   })
@@ -66,8 +66,8 @@ feature('data_converter/failure, child_workflow/throws_on_execute', async (workf
       }),
     )
   }
-  const child = workflows.saga('child', (saga) => saga.step('charge', decline))
-  const flow = workflows.saga('flow', async (saga) => {
+  const child = workflows.open('child', (saga) => saga.step('charge', decline))
+  const flow = workflows.open('flow', async (saga) => {
     const error = await saga.child('pay', child, null).catch(({ cause }: Error) => cause)
     await saga.sleep('replay', '1d')
     throw error
@@ -78,8 +78,8 @@ feature('data_converter/failure, child_workflow/throws_on_execute', async (workf
 })
 
 feature('child_workflow/{result,signal}, signal/{child_workflow,workflow_to_workflow}', async (workflows) => {
-  const child = workflows.saga('child', blocked)
-  const flow = workflows.saga('flow', async (saga) => {
+  const child = workflows.open('child', blocked)
+  const flow = workflows.open('flow', async (saga) => {
     const result = saga.child('child', child, null, { id })
     await saga.step('tell', ({ key }) => child.signal(id, 'go', 'hello', { key }))
     return await result
@@ -88,15 +88,15 @@ feature('child_workflow/{result,signal}, signal/{child_workflow,workflow_to_work
 })
 
 feature('child_workflow/{start,cancel_abandon}', async (workflows) => {
-  const child = workflows.saga('child', blocked)
-  await workflows.saga('flow', async (saga) => void saga.child('child', child, null, { id })).run(null)
+  const child = workflows.open('child', blocked)
+  await workflows.open('flow', async (saga) => void saga.child('child', child, null, { id })).run(null)
   await child.signal(id, 'go', 'alive')
   expect(await child.result(id)).toBe('alive')
 })
 
 feature('child_workflow/{cancel_try_cancel,cancel_wait_completed}', async (workflows) => {
-  const child = workflows.saga('child', blocked)
-  const flow = workflows.saga('flow', async (saga) => {
+  const child = workflows.open('child', blocked)
+  const flow = workflows.open('flow', async (saga) => {
     throw reject(
       (await saga.race({ done: saga.child('child', child, null, { id }), late: saga.sleep('limit', '1h') }))
         .name,
@@ -109,8 +109,8 @@ feature('child_workflow/{cancel_try_cancel,cancel_wait_completed}', async (workf
 feature(
   'child_workflow/{throws_on_timeout,throws_on_start,throws_on_termination}',
   async (workflows, { sleep }) => {
-    const child = workflows.saga('child', blocked)
-    const flow = workflows.saga('flow', async (saga) => {
+    const child = workflows.open('child', blocked)
+    const flow = workflows.open('flow', async (saga) => {
       const messages: unknown[] = []
       for (const options of [{ id, timeout: 1 }, { id }, { id: '2' }])
         messages.push(await saga.child('child', child, null, options).catch(messageOf))
@@ -128,7 +128,7 @@ feature(
 feature(
   'signal/{basic,external,activities,signal_with_start}, query/successful_query, continue_as_new/{continue_as_same,signals_block_continue_as_new}',
   async (workflows, { sleep }) => {
-    const flow = workflows.saga('flow', async (saga, sum: number) => {
+    const flow = workflows.open('flow', async (saga, sum: number) => {
       saga.setState(sum)
       const add = await saga.waitFor<number>('add')
       return await saga.continueAsNew(await saga.step('add', () => sum + add))
@@ -142,7 +142,7 @@ feature(
 
 feature('timer', async (workflows, { now }) => {
   const startMs = now()
-  const flow = workflows.saga('flow', async (saga) => {
+  const flow = workflows.open('flow', async (saga) => {
     for (const ms of [-5, 0, 0.5, 1e12]) await saga.sleep('timer', ms)
     return await saga.waitFor('never', { timeout: -1 }).catch(() => saga.now())
   })
@@ -150,7 +150,7 @@ feature('timer', async (workflows, { now }) => {
 })
 
 feature('reset', async (workflows) => {
-  const flow = workflows.saga('flow', (saga) => saga.step('key', ({ key }) => key))
+  const flow = workflows.open('flow', (saga) => saga.step('key', ({ key }) => key))
   const first = await flow.run(null, { id })
   await flow.restart(id)
   expect(await flow.result(id)).not.toBe(first)
@@ -159,7 +159,7 @@ feature('reset', async (workflows) => {
 feature(
   'update/{basic,activities,deduplication,worker_restart}, continue_as_new/updates_do_not_block_continue_as_new',
   async (workflows) => {
-    const flow = workflows.saga('flow', async (saga, sum: number): Promise<number> => {
+    const flow = workflows.open('flow', async (saga, sum: number): Promise<number> => {
       const next = await saga.race({ add: saga.waitForUpdate<number>('add'), end: saga.sleep('end', '1h') })
       if (next.name === 'end') return sum
       const { value, reply, reject: refuse } = next.value
@@ -183,7 +183,7 @@ feature(
 )
 
 feature('update/self', async (workflows) => {
-  const flow = workflows.saga('flow', async (saga): Promise<unknown> => {
+  const flow = workflows.open('flow', async (saga): Promise<unknown> => {
     const asked = saga.step('ask', ({ key, signal }) => flow.update(id, 'ping', null, { key, signal }))
     await (await saga.waitForUpdate('ping')).reply('pong')
     return await asked

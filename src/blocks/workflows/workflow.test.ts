@@ -1,18 +1,18 @@
 // Each test runs once undisturbed, and then with a crash before and after each commit.
 import { expect, test } from 'vitest'
 import { keysUnder } from '../../core/block/test-bed.test-support.ts'
-import { replaySaga } from '../../testing/sagas/replay-saga.ts'
-import { type SagaTest, testSaga } from '../../testing/sagas/test-saga.ts'
+import { replayWorkflow } from '../../testing/workflows/replay-workflow.ts'
+import { type WorkflowTest, testWorkflow } from '../../testing/workflows/test-workflow.ts'
 import { reject } from '../queues/job-errors.ts'
-import type { Saga } from './engine/workflow-context.ts'
+import type { WorkflowContext } from './engine/workflow-context.ts'
 import { keys } from './adapters/keys/run-keys.ts'
 
 const dayMs = 86_400_000
 
-function crashing(title: string, body: (context: SagaTest) => Promise<void>): void {
+function crashing(title: string, body: (context: WorkflowTest) => Promise<void>): void {
   test(title, async () => {
     let runs = 0
-    await testSaga(
+    await testWorkflow(
       async (context) => {
         runs += 1
         await body(context)
@@ -30,7 +30,7 @@ const untilFired = (signal: AbortSignal) =>
   new Promise((_, fail) => signal.addEventListener('abort', () => fail(signal.reason)))
 
 crashing('signals are received once each, in order, also after a timeout', async ({ althing, sleep }) => {
-  const cart = althing.transactions.saga('cart', async (saga) => {
+  const cart = althing.workflows.open('cart', async (saga) => {
     const items = [await saga.waitFor('item', { timeout: '1h' }).catch(({ code }: { code: string }) => code)]
     while (items.length < 4) items.push(await saga.waitFor('item'))
     return items
@@ -43,7 +43,7 @@ crashing('signals are received once each, in order, also after a timeout', async
 })
 
 crashing('a race has one winner, and its losers take no signal', async ({ althing, sleep }) => {
-  const vote = althing.transactions.saga('vote', async (saga) => {
+  const vote = althing.workflows.open('vote', async (saga) => {
     const round = () =>
       saga.race({ yes: saga.waitFor('yes'), no: saga.waitFor('no'), late: saga.sleep('day', '1d') })
     const first = await round()
@@ -61,7 +61,7 @@ crashing(
   'a signal beats a running step, which is stopped and stays to be compensated',
   async ({ althing }) => {
     const undone = new Set<unknown>()
-    const search = althing.transactions.saga('search', async (saga) => {
+    const search = althing.workflows.open('search', async (saga) => {
       const run = ({ signal }: { signal: AbortSignal }) =>
         Promise.all([untilFired(signal), search.signal('1', 'stop', 'enough', { key: 'once' })])
       const { value } = await saga.race({
@@ -76,7 +76,7 @@ crashing(
 )
 
 crashing('parallel branches that share step names keep their own results', async ({ althing }) => {
-  const trip = althing.transactions.saga('trip', async (saga) => {
+  const trip = althing.workflows.open('trip', async (saga) => {
     const branch = async (hours: number) => {
       await saga.sleep('wait', `${hours}h`)
       return await saga.step('book', () => hours)
@@ -92,7 +92,7 @@ crashing('parallel branches that share step names keep their own results', async
 crashing('time and random values are the same in every replay', async ({ althing, now }) => {
   const seen = new Set<string>()
   const startMs = now()
-  const draw = althing.transactions.saga('draw', async (saga) => {
+  const draw = althing.workflows.open('draw', async (saga) => {
     seen.add(JSON.stringify([saga.now(), saga.random(), saga.uuid()]))
     await saga.sleep('month', '30d')
     seen.add(JSON.stringify([saga.now(), saga.random(), saga.uuid()]))
@@ -108,7 +108,7 @@ crashing('time and random values are the same in every replay', async ({ althing
 crashing(
   'continueAsNew keeps the state and waiting signals, and drops the history',
   async ({ althing, sleep }) => {
-    const counter = althing.transactions.saga('counter', async (saga, sum: number): Promise<number> => {
+    const counter = althing.workflows.open('counter', async (saga, sum: number): Promise<number> => {
       const add = await saga.waitFor<number>('add')
       await saga.step('pad', () => 'x'.repeat(3_000))
       if (add === 0) return sum
@@ -133,7 +133,7 @@ crashing(
   async ({ althing }) => {
     const { transactions } = althing
     const booked = new Map<string, string>()
-    const book = transactions.saga('book', async (saga, what: string) => {
+    const book = transactions.open('book', async (saga, what: string) => {
       await saga.step('hold', ({ key }) => void booked.set(key, what), {
         compensate: (_, { stepKey }) => booked.delete(stepKey),
       })
@@ -143,7 +143,7 @@ crashing(
       return what
     })
     const refunds = new Set<string>()
-    const trip = transactions.saga('trip', (saga) =>
+    const trip = transactions.open('trip', (saga) =>
       Promise.all(
         ['hotel', 'car', 'flight', 'ferry'].map((what) =>
           saga.child(what, book, what, { id: what, compensate: (result) => refunds.add(result) }),
@@ -162,8 +162,8 @@ crashing(
 crashing(
   'a child that loses a race is cancelled, and a taken id fails its step',
   async ({ althing, sleep }) => {
-    const slow = althing.transactions.saga('slow', (saga) => saga.waitFor('never'))
-    const parent = althing.transactions.saga('parent', async (saga) => {
+    const slow = althing.workflows.open('slow', (saga) => saga.waitFor('never'))
+    const parent = althing.workflows.open('parent', async (saga) => {
       await saga.race({ done: saga.child('try', slow, null, { id: 'x' }), late: saga.sleep('limit', '1h') })
       return await saga.child('try', slow, null, { id: 'x' }).catch(({ message }: Error) => message)
     })
@@ -174,7 +174,7 @@ crashing(
 )
 
 crashing('a store transaction and its compensation take effect exactly once', async ({ althing }) => {
-  const pay = althing.transactions.saga('pay', async (saga, isRefunded: boolean) => {
+  const pay = althing.workflows.open('pay', async (saga, isRefunded: boolean) => {
     await saga.transaction(
       'debit',
       async (data) => data.put('balance', Number(await data.get('balance')) - 30),
@@ -189,7 +189,7 @@ crashing('a store transaction and its compensation take effect exactly once', as
 
 crashing('a long step goes on from its last heartbeat, and hears of a cancellation', async ({ althing }) => {
   const seen: unknown[] = []
-  const copy = althing.transactions.saga('copy', (saga) =>
+  const copy = althing.workflows.open('copy', (saga) =>
     saga.step(
       'rows',
       async ({ progress, heartbeat, signal }) => {
@@ -209,7 +209,7 @@ crashing('a long step goes on from its last heartbeat, and hears of a cancellati
 crashing(
   'a wait that times out past the point of no return is retried or skipped',
   async ({ althing, sleep }) => {
-    const parcel = althing.transactions.saga('parcel', async (saga) => {
+    const parcel = althing.workflows.open('parcel', async (saga) => {
       await saga.pointOfNoReturn()
       return await saga.waitFor('delivered', { timeout: '1d' })
     })
@@ -226,7 +226,7 @@ crashing(
   'a forced cancellation undoes the steps on both sides of the point of no return',
   async ({ althing, sleep }) => {
     const undone = new Set<string>()
-    const order = althing.transactions.saga('order', async (saga) => {
+    const order = althing.workflows.open('order', async (saga) => {
       await saga.step('a', () => {}, { compensate: () => undone.add('a') })
       await saga.pointOfNoReturn()
       await saga.step('b', () => {}, { compensate: () => undone.add('b') })
@@ -245,12 +245,12 @@ crashing(
   async ({ althing, sleep }) => {
     const { transactions } = althing
     const undone: unknown[] = []
-    const child = transactions.saga('child', async (saga) => {
+    const child = transactions.open('child', async (saga) => {
       await saga.lock('room')
       await saga.step('book', () => 1, { compensate: (result) => undone.push(result) })
       await saga.waitFor('never')
     })
-    const parent = transactions.saga('parent', (saga) => saga.child('stay', child, null, { id: 'c' }))
+    const parent = transactions.open('parent', (saga) => saga.child('stay', child, null, { id: 'c' }))
     await parent.start(null, { id: 'p' })
     await sleep('1m')
     await child.signal('c', 'other')
@@ -265,7 +265,7 @@ crashing(
 
 crashing('a restart keeps earlier results, and gives later steps new keys', async ({ althing }) => {
   const [prices, mails] = [new Set<string>(), new Set<string>()]
-  const order = althing.transactions.saga('order', async (saga) => {
+  const order = althing.workflows.open('order', async (saga) => {
     const drawn = saga.random()
     await saga.step('price', ({ key }) => prices.add(key) && 'x'.repeat(3_000))
     await saga.step('mail', ({ key }) => void mails.add(key))
@@ -279,7 +279,7 @@ crashing('a restart keeps earlier results, and gives later steps new keys', asyn
 
 crashing('a step never runs twice under one attempt number', async ({ althing }) => {
   const attempts: string[] = []
-  const order = althing.transactions.saga('order', async (saga) => {
+  const order = althing.workflows.open('order', async (saga) => {
     for (const name of ['a', 'b']) await saga.step(name, ({ attempt }) => attempts.push(name + attempt))
   })
   await order.run(null)
@@ -287,9 +287,9 @@ crashing('a step never runs twice under one attempt number', async ({ althing })
 })
 
 test('a restart refuses to keep a step that was compensated', () =>
-  testSaga(async ({ althing }) => {
+  testWorkflow(async ({ althing }) => {
     let isSoldOut = true
-    const order = althing.transactions.saga('order', async (saga) => {
+    const order = althing.workflows.open('order', async (saga) => {
       await saga.step('charge', () => {}, { compensate: () => {} })
       await saga.step('ship', () => (isSoldOut ? Promise.reject(reject('sold out')) : 'shipped'))
     })
@@ -300,7 +300,7 @@ test('a restart refuses to keep a step that was compensated', () =>
     await order.result('1')
   }))
 
-type Body = (saga: Saga) => Promise<unknown>
+type Body = (saga: WorkflowContext) => Promise<unknown>
 const steps =
   (...names: string[]): Body =>
   async (saga) => {
@@ -316,15 +316,15 @@ test.each<[string, Body, string]>([
 ])(
   'code with a step %s suspends the saga until it is rolled back, and a replay finds it',
   (_, changed, text) =>
-    testSaga(async ({ althing, sleep }) => {
+    testWorkflow(async ({ althing, sleep }) => {
       const original = steps('charge', 'go', 'ship')
       let body = original
-      const order = althing.transactions.saga('order', (saga) => body(saga))
+      const order = althing.workflows.open('order', (saga) => body(saga))
       await order.start(null, { id: '7' })
       await sleep('1m')
       const history = JSON.parse(JSON.stringify(await order.history('7'))) as never
-      await replaySaga(original, history)
-      await expect(replaySaga(changed, [history])).rejects.toThrow(text)
+      await replayWorkflow(original, history)
+      await expect(replayWorkflow(changed, [history])).rejects.toThrow(text)
       body = changed
       await order.signal('7', 'go')
       await sleep('5m')
@@ -343,7 +343,7 @@ crashing(
   'a patch applies to new sagas only, and skip accepts a change without one',
   async ({ althing, sleep }) => {
     let body = steps('charge', 'go')
-    const order = althing.transactions.saga('order', (saga) => body(saga))
+    const order = althing.workflows.open('order', (saga) => body(saga))
     const ran = async (id: string) => {
       await order.result(id)
       return (await order.status(id)).steps.map(({ name }) => name).join()
@@ -356,7 +356,7 @@ crashing(
     for (const id of ['old', 'new']) await order.signal(id, 'go')
     expect([await ran('old'), await ran('new')]).toEqual(['charge,go', 'check,charge,go'])
     body = steps('check', 'charge', 'go')
-    await replaySaga(body, await order.history('new'))
+    await replayWorkflow(body, await order.history('new'))
     await order.signal('skipped', 'go')
     await sleep('1m')
     expect(await order.skip('skipped')).toBe(true)
@@ -365,13 +365,13 @@ crashing(
 )
 
 test('search finds sagas by name, state and age, page by page', () =>
-  testSaga(async ({ althing, sleep }) => {
+  testWorkflow(async ({ althing, sleep }) => {
     const { transactions } = althing
-    const body = (saga: Saga, name: string) =>
+    const body = (saga: WorkflowContext, name: string) =>
       name === 'waits'
         ? saga.waitFor('go')
         : saga.step(name, () => name === 'ok' || Promise.reject(reject('no')))
-    const [a, b] = [transactions.saga('a', body), transactions.saga('a/b', body)]
+    const [a, b] = [transactions.open('a', body), transactions.open('a/b', body)]
     await a.start('waits', { id: 'old' })
     await sleep('2h')
     for (const id of ['waits', 'ok', 'fails']) await Promise.all([a.start(id, { id }), b.start(id, { id })])
@@ -393,28 +393,28 @@ test('search finds sagas by name, state and age, page by page', () =>
   }))
 
 test('a test names the crash that breaks its invariant, and a saga that cannot end', async () => {
-  const chargesTwice = async ({ althing }: SagaTest) => {
+  const chargesTwice = async ({ althing }: WorkflowTest) => {
     let charges = 0
-    await althing.transactions.saga('order', (saga) => saga.step('charge', () => ++charges)).run(null)
+    await althing.workflows.open('order', (saga) => saga.step('charge', () => ++charges)).run(null)
     expect(charges).toBe(1)
   }
-  await testSaga(chargesTwice)
+  await testWorkflow(chargesTwice)
   // A step that seems slow, as on a busy machine, is saved before it ends.
-  await expect(testSaga(chargesTwice, { crashes: true })).rejects.toThrow(
+  await expect(testWorkflow(chargesTwice, { crashes: true })).rejects.toThrow(
     /crash before commit 1 \((the end of order|order at "charge")\)/,
   )
   await expect(
-    testSaga(({ althing }) =>
-      althing.transactions.saga('a', (saga) => saga.waitFor('go')).run(null, { id: '1' }),
+    testWorkflow(({ althing }) =>
+      althing.workflows.open('a', (saga) => saga.waitFor('go')).run(null, { id: '1' }),
     ),
   ).rejects.toThrow('a 1 never ends, since it stays at "go"')
 })
 
 test("time stands still for the user's jobs, unless they wait for a saga", () =>
-  testSaga(async ({ althing }) => {
+  testWorkflow(async ({ althing }) => {
     const queue = althing.queues.open<string>('checks')
-    const slow = althing.transactions.saga('slow', (saga) => saga.sleep('think', '10m').then(() => 'ok'))
-    const order = althing.transactions.saga('order', async (saga) => {
+    const slow = althing.workflows.open('slow', (saga) => saga.sleep('think', '10m').then(() => 'ok'))
+    const order = althing.workflows.open('order', async (saga) => {
       await saga.transaction('ask', async (data) => {
         data.add(await queue.writes(saga.id))
       })

@@ -1,7 +1,7 @@
 import { textFromBytes } from '../../core/base/bytes.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { checkLoss } from '../../core/contracts/check-loss.ts'
-import { sharedJsonParser, valueJson } from '../../core/contracts/values.ts'
+import { valueJson, parseSharedJson } from '../../core/contracts/values.ts'
 import type { Headers } from '../../core/messages/message.ts'
 import type { BridgedMessage } from '../../blocks/queues/bridges/bridge-end.ts'
 
@@ -45,7 +45,7 @@ export function fromRabbit(
   { content, properties, fields }: RabbitMessage,
   nowMs: number,
   newId: () => string,
-  parse = sharedJsonParser({}),
+  parse = parseSharedJson,
 ): BridgedMessage {
   const { messageId, type, appId, correlationId, priority, expiration } = properties
   const { traceparent, dataversion, ...others } = properties.headers ?? {}
@@ -100,7 +100,7 @@ export function toRabbit(
     delete headers[name]
   }
   return {
-    content: contentOf(checkLoss(world, 'data', data, true), properties),
+    content: contentOf(checkLoss('data', data, true), properties),
     properties: { ...properties, headers },
   }
 }

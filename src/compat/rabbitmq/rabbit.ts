@@ -1,5 +1,5 @@
 import type { ConsumeMessage, Options } from 'amqplib'
-import { sharedJsonParser } from '../../core/contracts/values.ts'
+import { parseSharedJson } from '../../core/contracts/values.ts'
 import { anySignal, withAnySignal } from '../../core/base/any-signal.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
@@ -176,12 +176,7 @@ class RabbitEnd implements BridgeEnd {
 
   #bridged(message: ConsumeMessage): BridgedMessage {
     try {
-      return fromRabbit(
-        message,
-        this.#world.clock.wallMs(),
-        () => randomId(this.#world),
-        sharedJsonParser(this.#world),
-      )
+      return fromRabbit(message, this.#world.clock.wallMs(), () => randomId(this.#world), parseSharedJson)
     } catch (cause) {
       throw invalidArgument('headers', errorText(cause), 'serializable as JSON')
     }

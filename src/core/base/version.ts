@@ -1,5 +1,5 @@
 /** The version of this package. It is written out because a bundled application has no `package.json` to read. */
-export const version: string = '0.7.0'
+export const version: string = '0.8.0'
 
 /** The part of a host's or worker's record that tells operators which process it is. */
 export interface ProcessRecord {

@@ -84,7 +84,7 @@ export class ExclusiveHold {
 
   async txn(given: TxnRequest, options?: CallOptions): Promise<TxnReply> {
     this.#assertHeld()
-    const request = userTxn(this.world, given)
+    const request = userTxn(given)
     const check = assertSameStore(given, this.fence, this.#options.store, options)
     if (check !== undefined) await check
     try {

@@ -4,7 +4,7 @@ import type { World } from '../contracts/world.ts'
 
 /** Logs what a program's listener throws, so that it disturbs neither other listeners nor the watch that calls them. */
 export function isolatedListener<T>(
-  world: Pick<World, 'logger' | 'isSimulated' | 'compatibility'>,
+  world: Pick<World, 'logger' | 'isSimulated'> & Partial<Pick<World, 'clock'>>,
   service: string,
   listener: (state: T) => void,
 ): (state: T) => void {

@@ -1,5 +1,4 @@
 import type { World } from '../contracts/world.ts'
-import { keeps } from '../contracts/compatibility.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import type { CallOptions, ReadOptions } from '../contracts/store.ts'
 
@@ -36,16 +35,6 @@ export async function readOrLastKnown<T extends object>(
     // The replica may have answered only because the whole store has just come back.
     return (await tryFor(recheckTimeoutMs)) ?? Object.assign(known, { stale: true } as const)
   }
-}
-
-/** The same for an application's single read. A program written for 0.2 would not look at `stale`, so it gets the error. */
-export function readOnce<T extends object>(
-  world: Pick<World, 'compatibility'>,
-  options: CallOptions,
-  read: (options: ReadOptions) => Promise<T>,
-  isKnown: (found: T) => boolean,
-): Promise<T & MaybeStale> {
-  return keeps(world, 'stale-reads') ? read(options) : readOrLastKnown(options, read, isKnown)
 }
 
 export function isOutage(error: unknown): boolean {

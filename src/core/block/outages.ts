@@ -1,5 +1,4 @@
 // What the `maxOutage` option of `open` changes.
-import { keeps } from '../contracts/compatibility.ts'
 import type { World } from '../contracts/world.ts'
 import { ttlToOutlastMs } from '../leases/renewal/local-deadline.ts'
 import { insist } from './insist.ts'
@@ -8,7 +7,7 @@ const minShiftTtlMs = 3_000
 
 /** The TTL of a lease that owns running work. */
 export function outlastingTtlMs(
-  world: Pick<World, 'compatibility' | 'maxOutageMs' | 'isMaxOutageDefault' | 'shifts'>,
+  world: Pick<World, 'maxOutageMs' | 'isMaxOutageDefault' | 'shifts'>,
   ttlMs: number,
   isTtlGiven = false,
 ): number {
@@ -19,11 +18,7 @@ export function outlastingTtlMs(
     return Math.min(usualMs, Math.max(minShiftTtlMs, Math.ceil(shifts.lengthMs)))
   }
   if (maxOutageMs === undefined || (isTtlGiven && isMaxOutageDefault === true)) return ttlMs
-  // Where every lease is renewed after a third of its TTL, it must be longer.
-  const neededMs = keeps(world, 'work-leases')
-    ? Math.ceil(2 * maxOutageMs) + 5_000
-    : ttlToOutlastMs(maxOutageMs)
-  return Math.max(ttlMs, neededMs)
+  return Math.max(ttlMs, ttlToOutlastMs(maxOutageMs))
 }
 
 /** With `maxOutage`, repeats a call to the store until `lost` fires. The call must be safe to apply twice. */

@@ -1,5 +1,4 @@
 // How a workflow or job names its owner, and what the owner hears (docs/decisions/0147-endings-are-jobs.md).
-import { newOption } from '../contracts/call-options.ts'
 import type { Store, TxnRequest } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
 import { checkedName, randomId } from './names.ts'
@@ -99,6 +98,6 @@ export function ownershipIn(
 ): Ownership | undefined {
   if (options.onEnd === undefined) return options[ownedBy]
   // A queue of 0.4 ignored `onEnd`, so a program may keep its own callback there.
-  if (typeof options.onEnd !== 'string' && newOption(world, 'onEnd', true) === undefined) return undefined
+  if (typeof options.onEnd !== 'string' && true === undefined) return undefined
   return { owner: { start: randomId(world), hook: checkedName('onEnd', options.onEnd) } }
 }

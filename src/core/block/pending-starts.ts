@@ -4,7 +4,6 @@ import { isAlthingError } from '../contracts/errors.ts'
 import type { CallOptions, Store } from '../contracts/store.ts'
 import type { World } from '../contracts/world.ts'
 import type { Ending, WorkPort } from './owned-work.ts'
-import { keeps } from '../contracts/compatibility.ts'
 
 /** A stop delivers the start itself. Other calls wait for the host, which keeps the order of an actor's starts. */
 export type Urgency = 'deliver' | 'wait'
@@ -77,6 +76,6 @@ async function askStarters(
   const asked = [...(starters.get(store) ?? [])].filter((each) => each.kind === kind && each.name === name)
   for (const starter of asked) await starter.deliver(id, call, urgency).catch(failed)
   // A role may not list all actor types, and each attempt would be audited as a denial.
-  const asksStore = work.handle !== undefined && store.hasRole !== true && !keeps(world, 'pending-stops')
+  const asksStore = work.handle !== undefined && store.hasRole !== true
   return (asksStore && (await storedStarters.get(store)?.(work, call).catch(failed))) || asked.length > 0
 }

@@ -4,7 +4,6 @@ import { refusal } from '../contracts/errors.ts'
 import type { CallOptions } from '../contracts/store.ts'
 import { WaitLimit } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
-import { keeps } from '../contracts/compatibility.ts'
 import type { Lenient } from '../base/lenient.ts'
 
 /** Options for awaiting a result. They end only the wait, not the work. */
@@ -18,9 +17,8 @@ export async function awaitResult<T>(
   options: ResultOptions,
   wait: (signal: AbortSignal | undefined) => Promise<T>,
 ): Promise<T> {
-  const { signal, timeoutMs = Infinity } = callOptions<CallOptions>(world, options)
-  // Earlier releases ignored `timeoutMs` here.
-  if (timeoutMs === Infinity || keeps(world, 'new-options')) return await wait(signal)
+  const { signal, timeoutMs = Infinity } = callOptions<CallOptions>(options)
+  if (timeoutMs === Infinity) return await wait(signal)
   const late = () => refusal('timeout', `no result within ${formatDurationMs(timeoutMs)}; the work continues`)
   const limit = new WaitLimit().endWith(signal).endAfter(world, timeoutMs, late)
   try {

@@ -71,13 +71,13 @@ export class RightHandle implements KeyRight {
   }
 
   guard(operations: EndWrites): TxnRequest {
-    const { compare, then } = endTxn(this.#hold.world, operations)
+    const { compare, then } = endTxn(operations)
     return { compare: [this.compare(), ...compare], then }
   }
 
   async txn(request: TxnRequest, options?: CallOptions): Promise<TxnReply> {
     this.assertNotGivenUp()
-    return await this.#hold.txn(request, callOptions(this.#hold.world, options))
+    return await this.#hold.txn(request, callOptions(options))
   }
 
   /** True at the first call. */

@@ -1,24 +1,13 @@
 // What an operation does about a name that does not exist.
-import { keeps } from '../contracts/compatibility.ts'
 import { AlthingError, ifError, isAlthingError } from '../contracts/errors.ts'
 import { didYouMean, noSuchName } from '../contracts/no-such-name.ts'
-import type { Desk } from './operation.ts'
 
 type List = () => Promise<readonly { readonly name: string }[]>
 
-/** For an operation that has changed nothing. Earlier releases succeeded here, so without the setting a command only warns. */
-export async function checkNameExists(
-  { world, warn }: Desk,
-  kind: string,
-  name: string,
-  list: List,
-): Promise<void> {
-  const refuses = !keeps(world, 'unknown-names')
-  const names = refuses || warn !== undefined ? await namesIn(list) : undefined
-  if (names === undefined || names.includes(name)) return
-  const error = noSuchName(kind, name, names)
-  if (refuses) throw error
-  warn?.(error.message)
+/** For an operation that has changed nothing. Throws `not-found`. */
+export async function checkNameExists(kind: string, name: string, list: List): Promise<void> {
+  const names = await namesIn(list)
+  if (names !== undefined && !names.includes(name)) throw noSuchName(kind, name, names)
 }
 
 /** Creates a `catch` handler that adds the nearest name to a `not-found` error. */

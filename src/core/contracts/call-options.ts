@@ -1,22 +1,9 @@
-// The first line of a public call. The setting is read only once an unknown option has turned up.
+// The first line of a public call.
 import type { Duration } from '../base/duration.ts'
-import { keeps } from './compatibility.ts'
 import { durationArgument } from './duration-argument.ts'
 import { invalidArgument, refusal } from './errors.ts'
-import {
-  assertKnownOptions,
-  refuseFence,
-  unknownIn,
-  warnOfUnknownOptions,
-  warnOnce,
-} from './known-options.ts'
+import { refuseFence, unknownIn } from './known-options.ts'
 import { didYouMean } from './no-such-name.ts'
-import type { World } from './world.ts'
-
-export type Setting = Pick<World, 'compatibility'>
-
-/** What a call does with an unknown option unless `compatibility` is `'0.5'` or later. */
-export type Otherwise = 'ignore' | 'warn' | 'refuse'
 
 /** The fields of `CallOptions`, `WriteOptions` and `ReadOptions`, once {@link callOptions} has converted them. */
 export const callNames: readonly string[] = ['signal', 'timeoutMs']
@@ -31,13 +18,8 @@ export const readNames: readonly string[] = [
 ]
 
 /** Throws `invalid-argument` for an option that is not `known`. */
-export function checkOptionNames(
-  setting: Setting,
-  options: object | undefined,
-  known: readonly string[],
-  otherwise: Otherwise = 'ignore',
-): void {
-  if (!isKnown(options, known)) reportUnknown(setting, options as object, known, otherwise, known)
+export function checkOptionNames(options: object | undefined, known: readonly string[]): void {
+  if (!isKnown(options, known)) refuseUnknown(options as object, known, known)
 }
 
 /**
@@ -45,10 +27,8 @@ export function checkOptionNames(
  * milliseconds: `timeout` becomes `timeoutMs`, and likewise for every other `known` name that ends in `Ms`.
  */
 export function callOptions<Options extends object | undefined>(
-  setting: Setting,
   options: Options,
   known: readonly string[] = callNames,
-  otherwise: Otherwise = 'ignore',
 ): Options {
   if (isKnown(options, known)) return options
   let converted = options as Record<string, unknown>
@@ -56,7 +36,6 @@ export function callOptions<Options extends object | undefined>(
   for (const name of shown) {
     const given = converted?.[name] as Duration | undefined
     if (given === undefined || known.includes(name)) continue
-    if (otherwise !== 'refuse' && newOption(setting, name, given) === undefined) continue
     const msMin = name === 'timeout' ? 1 : 0
     const isUnlimited = given === Infinity && name !== 'timeout'
     const ms = isUnlimited ? given : Math.ceil(durationArgument(name, given, msMin))
@@ -64,15 +43,8 @@ export function callOptions<Options extends object | undefined>(
     others[`${name}Ms`] ??= ms
     converted = Object.setPrototypeOf(others, Object.getPrototypeOf(options))
   }
-  if (!isKnown(converted, known)) reportUnknown(setting, converted, known, otherwise, shown)
+  if (!isKnown(converted, known)) refuseUnknown(converted, known, shown)
   return converted as Options
-}
-
-/** Reads an option that release 0.4 ignored in this call. Without the setting it stays ignored, with a warning. */
-export function newOption<Value>(setting: Setting, name: string, given: Value): Value | undefined {
-  if (given === undefined || !keeps(setting, 'new-options')) return given
-  warnOnce('ALTHING_NO_EFFECT', name, `${name} has no effect here without compatibility: '0.7'`)
-  return undefined
 }
 
 function isKnown(options: object | undefined, known: readonly string[]): boolean {
@@ -80,18 +52,7 @@ function isKnown(options: object | undefined, known: readonly string[]): boolean
   return typeof options === 'object' && options !== null && unknownIn(options, known) === undefined
 }
 
-function reportUnknown(
-  setting: Setting,
-  options: object,
-  known: readonly string[],
-  otherwise: Otherwise,
-  shown: readonly string[],
-): void {
-  if (keeps(setting, 'unknown-options')) {
-    if (otherwise === 'warn') warnOfUnknownOptions(options, known)
-    if (otherwise === 'refuse') assertKnownOptions(options, known)
-    return
-  }
+function refuseUnknown(options: object, known: readonly string[], shown: readonly string[]): never {
   const field = typeof options === 'object' ? unknownIn(options, known) : undefined
   if (field === undefined) throw invalidArgument('options', options, 'an object')
   if (field === 'fence') refuseFence(options)

@@ -14,7 +14,7 @@ export const releases: readonly Compatibility[] = ['0.1', '0.2', '0.3', '0.4', '
 export const newestRelease = releases.at(-1) as Compatibility
 
 /** A program without the setting behaves as in this release, for ever. */
-const unset: Compatibility = '0.4'
+const unset: Compatibility = '0.7'
 
 const ofReleases = new Map<Compatibility | undefined, Behaviour>()
 /** Of the clients whose setting comes from the environment, or that have none. */

@@ -1,12 +1,10 @@
-import { keeps } from './compatibility.ts'
 import { refusal } from './errors.ts'
-import type { World } from './world.ts'
 
 type Upload = AsyncIterable<unknown> & { readonly truncated: unknown }
 
 /** At its size limit, busboy ends a file's stream as if it were whole, and only sets `truncated`. */
-export function unlessTruncated<Data>(setting: Pick<World, 'compatibility'>, data: Data): Data {
-  if (!isUpload(data) || keeps(setting, 'truncated-uploads')) return data
+export function unlessTruncated<Data>(data: Data): Data {
+  if (!isUpload(data)) return data
   const iterate = (): AsyncIterator<unknown> => {
     const chunks = data[Symbol.asyncIterator]()
     return {

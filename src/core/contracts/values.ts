@@ -1,6 +1,5 @@
 // The one rule for users' values: see docs/guides/store.md. Each function throws `invalid-argument`, naming the place, and gives '' for `undefined`.
-import { isDate, isResponse } from '../base/any-realm.ts'
-import { keeps } from './compatibility.ts'
+import { isResponse } from '../base/any-realm.ts'
 import { errorText } from '../base/error-text.ts'
 import {
   exactJson,
@@ -12,44 +11,16 @@ import {
 } from '../base/exact-json.ts'
 import { AlthingError, invalidArgument, isAlthingError } from './errors.ts'
 import { warnOnce } from './known-options.ts'
-import type { World } from './world.ts'
 
 export type ValueDialect = JsonDialect
 
-export type DateSetting = Pick<World, 'keepDates' | 'compatibility'>
-
-type Dialects = Readonly<Record<BaseDialect | 'dated', JsonDialect>>
-
-/** Without and with dates, and then the same with types. */
-const tables = ['', '+types'].flatMap((types) =>
-  ['', '+dates'].map((dates) => {
-    const bases = ['internal', 'lossless', 'shared', 'store'].map((base) => [base, base + dates + types])
-    return Object.fromEntries([...bases, ['dated', `dated${types}`]]) as Dialects
-  }),
-)
-
-/** Saves reading the environment for each value. */
-const ofSettings = new WeakMap<DateSetting, Dialects>()
-
-function dialectsOf(world: DateSetting): Dialects {
-  let dialects = ofSettings.get(world)
-  if (dialects === undefined) {
-    const hasDates = world.keepDates !== false && !keeps(world, 'kept-dates')
-    dialects = tables[Number(hasDates) + (keeps(world, 'kept-types') ? 0 : 2)] as Dialects
-    ofSettings.set(world, dialects)
-  }
-  return dialects
-}
-
-/** For the values of jobs, workflows and actors, which `keepDates: true` covers too. */
-export function dialectOf(world: DateSetting): JsonDialect {
-  return world.keepDates === true ? dialectsOf(world).dated : dialectFor(world)
-}
-
-/** For the values of other blocks: `base`, with dates under `compatibility: '0.5'`, and with types under `'0.7'`. */
-export function dialectFor(world: DateSetting, base: BaseDialect = 'internal'): JsonDialect {
-  return dialectsOf(world)[base]
-}
+/** The dialects for users' values. They keep dates, bytes, collections and `bigint`s. */
+export const valueDialects = {
+  internal: 'internal+dates+types',
+  lossless: 'lossless+dates+types',
+  shared: 'shared+dates+types',
+  store: 'store+dates+types',
+} as const satisfies Record<BaseDialect, JsonDialect>
 
 /** Work in progress must not fail over a field that it may never use. */
 function refusesLoss(dialect: JsonDialect): boolean {
@@ -82,9 +53,9 @@ export function parseWorkingJson(text: string): unknown {
   return text === '' ? undefined : parseExactJson(text, 'lossless')
 }
 
-/** The parser for JSON that other programs write too. */
-export function sharedJsonParser(world: Pick<World, 'compatibility'>): (text: string) => unknown {
-  return keeps(world, 'large-integers') ? JSON.parse : (text) => parseExactJson(text, 'shared')
+/** Parses JSON that other programs write too. */
+export function parseSharedJson(text: string): unknown {
+  return parseExactJson(text, 'shared')
 }
 
 /** For state that lives on in memory, and must be the same when it is loaded. Refuses a `Date` too. */
@@ -139,16 +110,6 @@ function warnOfLoss(field: string, { place, shown, allowed }: Misfit): void {
   )
 }
 
-function warnOfDate(place: string): void {
-  const advice =
-    "Store a string or a number, or set compatibility: '0.7'. For jobs, workflows and actors, you can pass keepDates: true to open()"
-  warnOnce(
-    'ALTHING_DATE_AS_TEXT',
-    place.replace(/\d+/g, ''),
-    `${place} is a Date, but is read back as text. ${advice}`,
-  )
-}
-
 function checkedJson(
   field: string,
   value: unknown,
@@ -158,7 +119,6 @@ function checkedJson(
   try {
     return exactJson(value, dialect, (misfit) => {
       if (!accepts(misfit)) throw invalidArgument(field + misfit.place, misfit.shown, misfit.allowed)
-      if (dialect === 'internal' && isDate(misfit.part)) warnOfDate(field + misfit.place)
     })
   } catch (cause) {
     const details = isAlthingError(cause) ? cause.details : { field }

@@ -1,7 +1,6 @@
 import { forUpkeep } from '../contracts/beat.ts'
 import { EntryGate } from '../admission/entry-gate.ts'
 import { detached } from '../base/async-context.ts'
-import { keeps } from '../contracts/compatibility.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
 import { resolveAliases } from '../contracts/option-aliases.ts'
 import { refusal, ifError } from '../contracts/errors.ts'
@@ -42,7 +41,6 @@ const defaults = { maxStall: '30s', leasesMax: 4096 } as const
 
 const maxGrants = 256
 const longTtlMs = 40_000
-const lateStartMs = 5_000
 
 /** How long a lease that was given back waits for its next use before it is revoked. */
 const idleMs = 5_000
@@ -331,15 +329,14 @@ export class LeaseKeeper {
   /** A starting thread slows the first work down. It can wait while each lease would outlast the longest stall without it. */
   #startRenewalFor(ttlMs: number): void {
     const start = (): void => this.#renewWith(this.#startRenewer())
-    const delayMs = keeps(this.#world, 'work-leases') ? lateStartMs : minRenewalMs
     const outlastsStall =
-      ttlMs >= longTtlMs && ttlMs * heldFraction >= delayMs + this.#maxStallMs + reconnectMs
-    if (!outlastsStall || keeps(this.#world, 'max-outage')) start()
-    else this.#lateStart ??= this.#world.timers.after(delayMs, start)
+      ttlMs >= longTtlMs && ttlMs * heldFraction >= minRenewalMs + this.#maxStallMs + reconnectMs
+    if (!outlastsStall) start()
+    else this.#lateStart ??= this.#world.timers.after(minRenewalMs, start)
   }
 
   #intervalMs(ttlMs: number): number {
-    return renewalIntervalMs(ttlMs, keeps(this.#world, 'work-leases') ? undefined : this.#world.maxOutageMs)
+    return renewalIntervalMs(ttlMs, this.#world.maxOutageMs)
   }
 
   #renewWith(renewer: Renewer): void {

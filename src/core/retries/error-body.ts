@@ -31,18 +31,17 @@ const maxBodyChars = 16_384
 const maxParts = 16
 
 /** The status, delay and cause that an error reports in its fields or its body. It does not look at causes. */
-export function reportedFailureOf(error: object, readsStatus = true): ReportedFailure {
+export function reportedFailureOf(error: object): ReportedFailure {
   const http = httpFailureOf(error)
   // The body of a successful response is data.
   if (http === undefined && isClientResponse(error)) return {}
   const parts = partsOf(error as Fields)
   // The numeric `code` of an `Error` need not be HTTP's: RabbitMQ has its own 404.
   const bodies = isError(error) ? parts.slice(1) : parts
-  const status = http?.status ?? (readsStatus ? bodies.map(statusOf).find(Boolean) : undefined)
-  const isOfModel = isOfModelSdk(error) || (readsStatus && !isError(error))
-  const readsBody = readsStatus || isOfModel
-  const delayMs = http?.retryAfterMs ?? (readsBody ? parts.map(delayMsOf).find((ms) => ms > 0) : undefined)
-  const lacks = readsBody ? lackIn(parts, status, isOfModel) : undefined
+  const status = http?.status ?? bodies.map(statusOf).find(Boolean)
+  const isOfModel = isOfModelSdk(error) || !isError(error)
+  const delayMs = http?.retryAfterMs ?? parts.map(delayMsOf).find((ms) => ms > 0)
+  const lacks = lackIn(parts, status, isOfModel)
   return {
     ...http,
     ...(status !== undefined && { status }),

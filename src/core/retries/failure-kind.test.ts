@@ -23,7 +23,7 @@ const thrownBy = (model: LanguageModel, prompt: string | [] = 'hi') =>
 
 /** A stored copy, and a step's error around it, must mean the same. */
 function expectKind(error: unknown, kind: string): void {
-  const copy = revivedError(storedError(newest, error))
+  const copy = revivedError(storedError(error))
   const wrapped = new AlthingError('failed', 'the step failed', { cause: copy })
   expect([error, copy, wrapped].map((each) => failureKind(each))).toEqual([kind, kind, kind])
 }
@@ -64,15 +64,15 @@ test("the delay may be in the body, or in the headers of a gateway's cause", asy
   const inBody = modelOf('other', () => Response.json({ error }, { status: 429 }))
   const headers = { 'retry-after': '7' }
   const inCause = modelOf('gateway', () => Response.json({ error }, { status: 429, headers }))
-  expect(wishFor(newest, await thrownBy(inBody))).toEqual({ minDelayMs: 1_500 })
-  expect(wishFor(newest, await thrownBy(inCause))).toEqual({ minDelayMs: 7_000 })
+  expect(wishFor(await thrownBy(inBody))).toEqual({ minDelayMs: 1_500 })
+  expect(wishFor(await thrownBy(inCause))).toEqual({ minDelayMs: 7_000 })
 })
 
 test('an invalid prompt, or a 400 in a body, is final from 0.7 on', async () => {
   const invalid = await thrownBy(modelOf('other', Response.error), [])
   for (const error of [invalid, new Error('no', { cause: { error: { code: 400 } } })]) {
-    expect(wishFor(newest, error)).toEqual({ reason: 'rejected' })
-    expect(wishFor({ compatibility: '0.6' }, error)).toEqual({})
+    expect(wishFor(error)).toEqual({ reason: 'rejected' })
+    expect(wishFor(error)).toEqual({})
   }
 })
 
@@ -89,7 +89,7 @@ test.each([
   [{ status: 402, message: 'Insufficient credits on this card' }, 'fail'],
 ])('the action for %j is %s', (error, action) => {
   expect(judgeFailure(error).action).toBe(action)
-  expect(judgeFailure(revivedError(storedError(newest, error))).action).toBe(action)
+  expect(judgeFailure(revivedError(storedError(error))).action).toBe(action)
 })
 
 test('the body of a successful response is data', () => {
@@ -103,12 +103,11 @@ test.each([
   { status: 402, type: 'authentication_error' },
 ])("a shop's refusal %j is final", (fields) => {
   const error = Object.assign(new Error('refused'), fields)
-  for (const compatibility of ['0.6', '0.7'] as const)
-    expect(judgeFailure(error, { compatibility }).action).toBe('fail')
+  for (const compatibility of ['0.6', '0.7'] as const) expect(judgeFailure(error).action).toBe('fail')
 })
 
 test("a delay in the body of another service's error counts from 0.7 on", () => {
   const error = Object.assign(new Error('busy'), { status: 503, data: { retry_after: 60 } })
-  expect(wishFor({ compatibility: '0.6' }, error)).toEqual({})
-  expect(wishFor(newest, error)).toEqual({ minDelayMs: 60_000 })
+  expect(wishFor(error)).toEqual({})
+  expect(wishFor(error)).toEqual({ minDelayMs: 60_000 })
 })

@@ -1,8 +1,5 @@
 // The one rule for failed user code in every block (docs/reference/retries.md, docs/decisions/0184-one-rule-for-failures.md).
-import { isResponse } from '../base/any-realm.ts'
-import { keeps } from '../contracts/compatibility.ts'
 import { isAlthingError } from '../contracts/errors.ts'
-import type { Setting } from '../contracts/call-options.ts'
 import { type ReportedFailure, reportedFailureOf } from './error-body.ts'
 import {
   busyStatuses,
@@ -10,9 +7,8 @@ import {
   type HttpFailure,
   httpFailureOf,
   isClientResponse,
-  statusIn,
 } from './http-failure.ts'
-import { reject, retryAfter, type RetryWish, wishOf } from './retry-errors.ts'
+import { reject, type RetryWish, wishOf } from './retry-errors.ts'
 import { causeOf, classNameOf } from './stored-error.ts'
 
 export interface Verdict extends ReportedFailure {
@@ -45,11 +41,11 @@ const lostConnection =
   /(connection|channel|socket|client) (is |was )?(closed|closing|ended|lost|refused|terminated|offline)|closed connection|no responders|stream isn't writeable/i
 
 /** Judges what user code threw, or the response that it returned. An unknown error is retried. Never throws, even if a getter does. */
-export function judgeFailure(failure: unknown, setting?: Setting): Verdict {
-  return judgeFrom(failure, 0, setting === undefined || !keeps(setting, 'sdk-failures'))
+export function judgeFailure(failure: unknown): Verdict {
+  return judgeFrom(failure, 0)
 }
 
-function judgeFrom(failure: unknown, firstDepth: number, readsSdks: boolean): Verdict {
+function judgeFrom(failure: unknown, firstDepth: number): Verdict {
   try {
     const isOutage = showsOutage(failure, 0)
     const links: Link[] = []
@@ -57,7 +53,7 @@ function judgeFrom(failure: unknown, firstDepth: number, readsSdks: boolean): Ve
       links.push(link)
       if (isAlthingError(link)) break
     }
-    const reports = links.map((link) => reportedFailureOf(link, readsSdks))
+    const reports = links.map((link) => reportedFailureOf(link))
     // A gateway's error has a status of its own, and the provider's headers and body in its cause.
     const retryAfterMs = reports.find((report) => report.retryAfterMs !== undefined)?.retryAfterMs
     const lacks = reports.find((report) => report.lacks !== undefined)?.lacks
@@ -72,12 +68,12 @@ function judgeFrom(failure: unknown, firstDepth: number, readsSdks: boolean): Ve
         const isThrottled = action === 'retry' && (status === 429 || names.throttled.test(label))
         return { ...report, action, ...(isThrottled && { isThrottled }) }
       }
-      if (readsSdks && isRefusedBySdk(link, label) && !isOutage) return { action: 'fail', isOutage }
+      if (isRefusedBySdk(link, label) && !isOutage) return { action: 'fail', isOutage }
       // Its cause ended other work, such as a job that this code has awaited.
       if (isAlthingError(link)) {
         // If that work was refused for good, another attempt gets the same answer.
         const depth = firstDepth + index + 1
-        const isRefused = link.code === 'failed' && judgeFrom(link.cause, depth, readsSdks).action === 'fail'
+        const isRefused = link.code === 'failed' && judgeFrom(link.cause, depth).action === 'fail'
         return { action: isRefused ? 'fail' : 'retry', isOutage }
       }
     }
@@ -93,10 +89,10 @@ function isRefusedBySdk(error: Link, label: string): boolean {
 }
 
 /** What an error asks of the retry policy. The user's own `reject` or `retryAfter` wins. */
-export function wishFor(setting: Setting, error: unknown): RetryWish {
+export function wishFor(error: unknown): RetryWish {
   const own = wishOf(error)
-  if (Object.keys(own).length > 0 || keeps(setting, 'failure-rule')) return own
-  const { action, retryAfterMs } = judgeFailure(error, setting)
+  if (Object.keys(own).length > 0) return own
+  const { action, retryAfterMs } = judgeFailure(error)
   if (action === 'fail') return { reason: 'rejected' }
   return {
     ...(retryAfterMs && { minDelayMs: retryAfterMs }),
@@ -114,21 +110,11 @@ export function responseError(result: unknown): Error | undefined {
   return http.status < 500 && judgeFailure(error).action === 'fail' ? reject(error) : error
 }
 
-/** For jobs, steps and cron runs, which have failed on a `Response` since 0.5. */
-export function unlessFailedResponse<Result>(setting: Setting, result: Result): Result {
-  if (!isClientResponse(result) || keeps(setting, 'failed-response')) return result
-  const isOlder = keeps(setting, 'failure-rule')
-  const error = isOlder && !isResponse(result) ? undefined : responseError(result)
-  if (error === undefined) return result
-  if (!isOlder) throw error
-  const older = Object.assign(new Error(error.message), { status: statusIn(error) })
-  throw wasFinal(older) ? reject(older) : retryAfter((result as unknown as Response).headers, older)
-}
-
-/** The rule of `compatibility: '0.5'`. */
-export function wasFinal(error: unknown): boolean {
-  const status = statusIn(error) ?? 0
-  return status >= 400 && status < 500 && status !== 408 && status !== 429
+/** Returns the result of user code, or throws if it is a failed HTTP response. */
+export function unlessFailedResponse<Result>(result: Result): Result {
+  const error = responseError(result)
+  if (error !== undefined) throw error
+  return result
 }
 
 function actionFor({ status, isRetryable }: HttpFailure, label: string): Verdict['action'] {
@@ -139,22 +125,7 @@ function actionFor({ status, isRetryable }: HttpFailure, label: string): Verdict
   return (isRetryable ?? mayPass) ? 'retry' : 'fail'
 }
 
-/** The rule before `compatibility: '0.6'`. It knows fewer names, and does not read that of the error's class. */
-export function wasOutage(error: unknown): boolean {
-  const isBusy: BusyTest = ({ name }) =>
-    /Timeout|Connection(Closed)?Error|MaxRetriesPerRequest/.test(String(name))
-  try {
-    return showsOutage(error, 0, isBusy)
-  } catch {
-    return false
-  }
-}
-
-type BusyTest = (error: Link) => boolean
-
-const hasBusyName: BusyTest = (error) => names.busy.test(String(classNameOf(error)))
-
-function showsOutage(error: unknown, depth: number, isBusy = hasBusyName): boolean {
+function showsOutage(error: unknown, depth: number): boolean {
   if (!isLink(error) || depth > maxCauses) return false
   const { code, message, retriable, retryable, errors } = error
   return (
@@ -162,9 +133,9 @@ function showsOutage(error: unknown, depth: number, isBusy = hasBusyName): boole
     (retriable ?? retryable) === true ||
     networkCodes.test(`${String(code)} ${String(message)}`) ||
     lostConnection.test(String(message)) ||
-    isBusy(error) ||
+    names.busy.test(String(classNameOf(error))) ||
     busyStatuses.includes(httpFailureOf(error)?.status) ||
-    [causeOf(error), errors].flat().some((inner) => showsOutage(inner, depth + 1, isBusy))
+    [causeOf(error), errors].flat().some((inner) => showsOutage(inner, depth + 1))
   )
 }
 

@@ -1,7 +1,5 @@
 import { isError } from '../base/any-realm.ts'
-import { keeps } from '../contracts/compatibility.ts'
 import { type ErrorJson, errorFromJson } from '../contracts/errors.ts'
-import type { Setting } from '../contracts/call-options.ts'
 import { reportedFailureOf } from './error-body.ts'
 
 /** An error as JSON: its name, message and cause, and own fields such as `code` or `status`. */
@@ -24,16 +22,11 @@ export function causeOf(error: object): unknown {
   return cause ?? lastError ?? (isError(detail) ? detail : undefined)
 }
 
-/** For the blocks that kept only a message before 0.6. */
-export function causeField(setting: Setting, thrown: unknown): { readonly cause?: StoredError } {
-  return keeps(setting, 'stored-errors') ? {} : { cause: storedError(setting, thrown) }
-}
-
 /** Leaves out objects other than `details`: those of HTTP clients hold whole requests, with their credentials. */
-export function storedError(setting: Setting, thrown: unknown, depth = 0): StoredError {
+export function storedError(thrown: unknown, depth = 0): StoredError {
   if (typeof thrown !== 'object' || thrown === null) return { message: String(thrown).slice(0, charsMax) }
   const stored: Record<string, unknown> = {}
-  const found = keeps(setting, 'stored-errors') ? {} : foundIn(setting, thrown)
+  const found = foundIn(thrown)
   const own = Object.keys(thrown).slice(0, fieldsMax)
   const names = new Set(['name', 'message', 'code', 'cause', ...Object.keys(found), ...own])
   let room = fieldCharsMax
@@ -42,7 +35,7 @@ export function storedError(setting: Setting, thrown: unknown, depth = 0): Store
       const value: unknown = found[name] ?? Reflect.get(thrown, name)
       if (value === undefined || name === 'stack') continue
       if (name === 'cause') {
-        if (depth < causesMax) stored[name] = storedError(setting, value, depth + 1)
+        if (depth < causesMax) stored[name] = storedError(value, depth + 1)
       } else if (name === 'details' || ['string', 'number', 'boolean'].includes(typeof value)) {
         const text = JSON.stringify(typeof value === 'string' ? value.slice(0, charsMax) : value)
         if (name.length + text.length > room) continue
@@ -56,10 +49,9 @@ export function storedError(setting: Setting, thrown: unknown, depth = 0): Store
   return stored
 }
 
-function foundIn(setting: Setting, thrown: object): StoredError {
+function foundIn(thrown: object): StoredError {
   try {
-    const reported = reportedFailureOf(thrown, !keeps(setting, 'sdk-failures'))
-    return { name: classNameOf(thrown), cause: causeOf(thrown), ...reported }
+    return { name: classNameOf(thrown), cause: causeOf(thrown), ...reportedFailureOf(thrown) }
   } catch {
     return {}
   }

@@ -1,7 +1,7 @@
 import { bytesFromText, textFromBytes } from '../base/bytes.ts'
-import { parseExactJson, type JsonDialect } from '../base/exact-json.ts'
+import { parseExactJson } from '../base/exact-json.ts'
 import { invalidArgument } from '../contracts/errors.ts'
-import { storedJson, type DateSetting, dialectFor } from '../contracts/values.ts'
+import { storedJson, valueDialects } from '../contracts/values.ts'
 
 /** Encodes values as bytes, and decodes them again. */
 export interface Codec<Value> {
@@ -12,11 +12,11 @@ export interface Codec<Value> {
 }
 
 /**
- * Encodes values as JSON. Integers beyond 2^53 are read as `bigint`. Values that JSON cannot represent, such
- * as a `Map` or `NaN`, are rejected.
+ * Encodes values as JSON. A `Date`, `Buffer`, `Map`, `Set` or `bigint` keeps its type. Values that would lose
+ * a part, such as `NaN`, are rejected.
  */
 export const jsonCodec: Codec<unknown> = {
-  encode: (value) => encodeJson(value, 'store'),
+  encode: encodeJson,
   decode: (bytes) => parseExactJson(textFromBytes(bytes), 'store'),
 }
 
@@ -36,14 +36,8 @@ export const plainCodec: Codec<unknown> = {
   },
 }
 
-/** {@link plainCodec} or {@link jsonCodec}, which keeps dates if the setting asks for that. */
-export function codecFor(setting: DateSetting, codec = plainCodec): Codec<unknown> {
-  const dialect = dialectFor(setting, 'store')
-  return dialect === 'store' ? codec : { ...codec, encode: (value) => encodeJson(value, dialect) }
-}
-
-function encodeJson(value: unknown, dialect: JsonDialect): Uint8Array {
-  const text = storedJson('value', value, dialect)
+function encodeJson(value: unknown): Uint8Array {
+  const text = storedJson('value', value, valueDialects.store)
   if (text === '') throw invalidArgument('value', value, 'a JSON value')
   return bytesFromText(text)
 }

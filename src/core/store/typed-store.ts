@@ -1,5 +1,5 @@
 import { type Listing, pagedListing } from '../contracts/listing.ts'
-import { callOptions, checkOptionNames, readNames, type Setting } from '../contracts/call-options.ts'
+import { callOptions, checkOptionNames, readNames } from '../contracts/call-options.ts'
 import { BurstTracker, type PendingCall } from '../admission/burst-tracker.ts'
 import { withTurn } from '../block/with-turn.ts'
 import { settledWithin, untilAborted } from '../contracts/waiting.ts'
@@ -146,7 +146,6 @@ export class TypedStore<Value = unknown> {
   /** The low-level store, whose keys and values are bytes. */
   readonly raw: Store
   readonly #codec: Codec<Value>
-  readonly #setting: Setting
   readonly #clock: Clock | undefined
   readonly #timers: Timers | undefined
   #updates: BurstTracker | undefined
@@ -155,16 +154,9 @@ export class TypedStore<Value = unknown> {
    * Wraps a raw store. With `clock`, the timeout of {@link update} covers all its attempts rather than each
    * request. With `timers`, the timeout also ends the wait for this client's earlier updates of the key.
    */
-  constructor(
-    raw: Store,
-    codec: Codec<Value> = plainCodec as Codec<Value>,
-    clock?: Clock,
-    timers?: Timers,
-    setting: Setting = {},
-  ) {
+  constructor(raw: Store, codec: Codec<Value> = plainCodec as Codec<Value>, clock?: Clock, timers?: Timers) {
     this.raw = raw
     this.#codec = codec
-    this.#setting = setting
     this.#clock = clock
     this.#timers = timers
     traceMethods('store', TypedStore)
@@ -180,7 +172,7 @@ export class TypedStore<Value = unknown> {
    * ```
    */
   as<Other>(codec: Codec<Other>): TypedStore<Other> {
-    return new TypedStore(this.raw, codec, this.#clock, this.#timers, this.#setting)
+    return new TypedStore(this.raw, codec, this.#clock, this.#timers)
   }
 
   /**
@@ -203,7 +195,7 @@ export class TypedStore<Value = unknown> {
     key: string,
     options: ReadOptions & { readonly revision?: number } = {},
   ): Promise<Item<Value> | undefined> {
-    const { revision, ...read } = callOptions(this.#setting, options, getOptionNames)
+    const { revision, ...read } = callOptions(options, getOptionNames)
     try {
       const reply = await this.raw.range({ key: storedKeyFrom(key), revision }, read)
       const [kv] = reply.kvs
@@ -215,7 +207,7 @@ export class TypedStore<Value = unknown> {
 
   /** All versions of the key that conflict, in a store with `conflicts: 'keep-siblings'`. Merge them, and write the result with `{ replaces: context }`. */
   async siblings(key: string, options: ReadOptions = {}): Promise<Siblings<Value>> {
-    options = callOptions(this.#setting, options, readNames)
+    options = callOptions(options, readNames)
     if (this.raw.siblings === undefined)
       throw refusal(
         'missing-guarantee',
@@ -247,7 +239,7 @@ export class TypedStore<Value = unknown> {
   }
 
   async #page(prefix: string, given: ListOptions, after?: string): Promise<List<Value>> {
-    const options = callOptions(this.#setting, given, listOptionNames)
+    const options = callOptions(given, listOptionNames)
     const { limit, order, revision, from, skipCount = false, ...read } = options
     const range = after === undefined ? listRange(prefix, order, from) : rangeAfter(prefix, order, after)
     try {
@@ -282,7 +274,7 @@ export class TypedStore<Value = unknown> {
     value: Value,
     options: Omit<PutOptions, 'lease'> & { readonly lease?: LeaseId | 'keep' },
   ): Promise<number> {
-    const { lease, ifRevision, ...call } = callOptions(this.#setting, options, putOptionNames, 'warn')
+    const { lease, ifRevision, ...call } = callOptions(options, putOptionNames)
     const put: Operation = {
       op: 'put',
       key: keyFrom(key),
@@ -308,7 +300,7 @@ export class TypedStore<Value = unknown> {
    * ```
    */
   async delete(key: string, options: DeleteOptions = {}): Promise<boolean> {
-    options = callOptions(this.#setting, options, deleteOptionNames, 'warn')
+    options = callOptions(options, deleteOptionNames)
     const { ifRevision, ...call } = options
     try {
       const reply = await writeTxn(
@@ -325,7 +317,7 @@ export class TypedStore<Value = unknown> {
 
   /** Deletes all keys with the prefix in one revision. Returns their number. */
   async deletePrefix(prefix: string, options: StoreWriteOptions = {}): Promise<number> {
-    options = callOptions(this.#setting, options, writeOptionNames, 'warn')
+    options = callOptions(options, writeOptionNames)
     try {
       const reply = await writeTxn(this.raw, { then: [{ op: 'delete', ...prefixRange(prefix) }] }, options)
       return deletedBy(reply)
@@ -350,7 +342,7 @@ export class TypedStore<Value = unknown> {
     change: (current: Value | undefined) => Value | undefined,
     options: StoreWriteOptions = {},
   ): Promise<Value | undefined> {
-    options = callOptions(this.#setting, options, writeOptionNames, 'warn')
+    options = callOptions(options, writeOptionNames)
     const [clock, timers] = [this.#clock, this.#timers]
     this.#updates ??= clock && timers && new BurstTracker({ clock, timers })
     const update = (pending?: PendingCall): Promise<Value | undefined> => {
@@ -429,7 +421,7 @@ export class TypedStore<Value = unknown> {
    * ```
    */
   transaction(): Transaction<Value> {
-    return new Transaction(this.raw, this.#codec, this.#setting)
+    return new Transaction(this.raw, this.#codec)
   }
 
   /**
@@ -470,11 +462,11 @@ export class TypedStore<Value = unknown> {
    */
   async grantLease(ttl: Duration, options: CallOptions = {}): Promise<LeaseId> {
     const ttlMs = durationArgument('ttl', ttl)
-    return (await this.raw.grantLease({ ttlMs }, callOptions(this.#setting, options))).lease
+    return (await this.raw.grantLease({ ttlMs }, callOptions(options))).lease
   }
 
   async *#watch(range: KeyRange, options: WatchOptions): AsyncIterable<Change<Value>> {
-    checkOptionNames(this.#setting, options, ['fromRevision', 'previous', 'signal'])
+    checkOptionNames(options, ['fromRevision', 'previous', 'signal'])
     try {
       for await (const batch of untilClosed(this.raw.watch({ ...range, ...options }))) {
         if (batch.kind === 'events') for (const event of batch.events) yield this.#change(event)
@@ -506,15 +498,13 @@ export class TypedStore<Value = unknown> {
 export class Transaction<Value> {
   readonly #store: Store
   readonly #codec: Codec<Value>
-  readonly #setting: Setting
   readonly compare: Compare[] = []
   readonly then: Operation[] = []
   readonly else: Operation[] = []
 
-  constructor(store: Store, codec: Codec<Value>, setting: Setting = {}) {
+  constructor(store: Store, codec: Codec<Value>) {
     this.#store = store
     this.#codec = codec
-    this.#setting = setting
   }
 
   /** The store that the transaction was made for. */
@@ -614,11 +604,7 @@ export class Transaction<Value> {
     readonly revision: number
     readonly items: readonly (Item<Value> | undefined)[]
   }> {
-    const reply = await writeTxn(
-      this.#store,
-      this.request,
-      callOptions(this.#setting, options, writeOptionNames),
-    )
+    const reply = await writeTxn(this.#store, this.request, callOptions(options, writeOptionNames))
     const items = reply.replies.flatMap((each) => {
       if (each.op !== 'range') return []
       const [kv] = each.kvs

@@ -1,5 +1,4 @@
 // Transactions that users hand to a lock, a job or a task.
-import { keeps } from '../contracts/compatibility.ts'
 import { invalidArgument, isAlthingError, refusal } from '../contracts/errors.ts'
 import type {
   CallOptions,
@@ -10,11 +9,8 @@ import type {
   Store,
   TxnRequest,
 } from '../contracts/store.ts'
-import type { World } from '../contracts/world.ts'
-import { hasByteKeys, withEncodedKeys } from './keys.ts'
+import { withEncodedKeys } from './keys.ts'
 import { Transaction } from './typed-store.ts'
-
-type Setting = Pick<World, 'compatibility'>
 
 /**
  * Store writes to commit together with the result of a job or task: a list of operations, a
@@ -23,11 +19,8 @@ type Setting = Pick<World, 'compatibility'>
 export type EndWrites = readonly Operation[] | TxnRequest | { readonly request: TxnRequest }
 
 /** The request for the engine. Throws `invalid-argument`, also for a promise that nobody awaited. */
-export function userTxn(world: Setting, given: EndWrites, field = 'request'): TxnRequest {
-  const encoded = <Part extends KeyRange>(part: Part): Part => {
-    const asText = withEncodedKeys(part)
-    return asText !== part && hasByteKeys(part) && keeps(world, 'transaction-keys') ? part : asText
-  }
+export function userTxn(given: EndWrites, field = 'request'): TxnRequest {
+  const encoded = <Part extends KeyRange>(part: Part): Part => withEncodedKeys(part)
   if (typeof given === 'object' && given !== null) {
     if ('request' in given) return given.request
     if (Symbol.iterator in given) return { then: Array.from(given, encoded) }
@@ -45,14 +38,11 @@ export function userTxn(world: Setting, given: EndWrites, field = 'request'): Tx
 }
 
 /** The same for writes that join another commit, which has no place for an `else` branch. */
-export function endTxn(
-  world: Setting,
-  writes: EndWrites,
-): {
+export function endTxn(writes: EndWrites): {
   readonly compare: readonly Compare[]
   readonly then: readonly Operation[]
 } {
-  const { compare = [], then = [], else: otherwise = [] } = userTxn(world, writes, 'writes')
+  const { compare = [], then = [], else: otherwise = [] } = userTxn(writes, 'writes')
   if (otherwise.length === 0) return { compare, then }
   throw invalidArgument(
     'writes',

@@ -51,7 +51,7 @@ export function toolStep(
         if (refused !== undefined) throw refused
       } catch (error) {
         // A 401 or 403 would park the turn, although the model may have asked for a forbidden page.
-        const isFinal = call.signal?.aborted === true || wishFor(newest, error).needsRepair === true
+        const isFinal = call.signal?.aborted === true || wishFor(error).needsRepair === true
         throw isFinal ? reject(error as Error) : error
       }
       return pass === undefined ? output : pass.storable(output)

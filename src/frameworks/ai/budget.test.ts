@@ -29,7 +29,7 @@ test("a turn's calls are charged to its key once, however often it is replayed",
   }, true))
 
 test("a chat's page learns that its user has used the quota, and another user goes on", async () => {
-  const althing = await open('memory:', { compatibility: '0.7', logger: { log() {} } })
+  const althing = await open('memory:', { logger: { log() {} } })
   onTestFinished(() => althing.close())
   const model = modelOf(() => [...text('Hello'), finish()])
   const perKey = { tokens: tokens + 1, every: '1d', exceeded: 'fail' } as const

@@ -79,17 +79,14 @@ test('a call that is aborted with a text is not retried', async () => {
 })
 
 test("a step's lazy promise does its work once", () =>
-  testWorkflow(
-    async ({ althing: { workflows } }) => {
-      let runs = 0
-      class Lazy extends Promise<number> {
-        // oxlint-disable-next-line no-thenable
-        override then(onValue?: Loose, onError?: Loose): Promise<Loose> {
-          return Promise.resolve(++runs).then(onValue, onError)
-        }
+  testWorkflow(async ({ althing: { workflows } }) => {
+    let runs = 0
+    class Lazy extends Promise<number> {
+      // oxlint-disable-next-line no-thenable
+      override then(onValue?: Loose, onError?: Loose): Promise<Loose> {
+        return Promise.resolve(++runs).then(onValue, onError)
       }
-      await workflows.open('a', (workflow) => workflow.step('query', () => new Lazy(() => {}))).run(null)
-      expect(runs).toBe(1)
-    },
-    { compatibility: '0.7' },
-  ))
+    }
+    await workflows.open('a', (workflow) => workflow.step('query', () => new Lazy(() => {}))).run(null)
+    expect(runs).toBe(1)
+  }))

@@ -54,7 +54,7 @@ function answerWith(model: Model, settings: { tools?: ToolSet; [other: string]: 
 async function chatOf(options: ChatOptions) {
   const warnings: string[] = []
   const log = (level: string, message: string) => void (/warn|error/.test(level) && warnings.push(message))
-  const althing = await open('memory:', { compatibility: '0.7', logger: { log } })
+  const althing = await open('memory:', { logger: { log } })
   onTestFinished(() => althing.close())
   const endings: ChatEnding[] = []
   const chat = openChat(althing, 'chat', { onEnd: (ending) => void endings.push(ending), ...options })

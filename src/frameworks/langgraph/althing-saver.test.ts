@@ -157,20 +157,17 @@ test('a deleted thread leaves no key, and no process uses what it had cached', a
 })
 
 test('a thread expires once nothing was written to it for keepFor', () =>
-  testWorkflow(
-    async ({ althing, sleep }) => {
-      const graph = chatWith(new AlthingSaver(althing, { keepFor: '10m' }))
-      for (const id of ['idle', 'busy']) await graph.invoke({ messages: ['a'] }, on(id))
-      await sleep('9m')
-      await graph.invoke({ messages: ['b'] }, on('busy'))
-      await sleep('3m')
-      expect([await textsIn(graph, 'idle'), (await textsIn(graph, 'busy'))?.length]).toEqual([undefined, 4])
-      expect((await althing.raw.range(everything)).kvs.filter(({ key }) => key.includes('idle'))).toEqual([])
-      await sleep('9m')
-      expect((await althing.raw.range(everything)).kvs).toEqual([])
-    },
-    { compatibility: '0.7' },
-  ))
+  testWorkflow(async ({ althing, sleep }) => {
+    const graph = chatWith(new AlthingSaver(althing, { keepFor: '10m' }))
+    for (const id of ['idle', 'busy']) await graph.invoke({ messages: ['a'] }, on(id))
+    await sleep('9m')
+    await graph.invoke({ messages: ['b'] }, on('busy'))
+    await sleep('3m')
+    expect([await textsIn(graph, 'idle'), (await textsIn(graph, 'busy'))?.length]).toEqual([undefined, 4])
+    expect((await althing.raw.range(everything)).kvs.filter(({ key }) => key.includes('idle'))).toEqual([])
+    await sleep('9m')
+    expect((await althing.raw.range(everything)).kvs).toEqual([])
+  }))
 
 test('a serializer of your own sees every message', async () => {
   const { serde: own } = new MemorySaver()

@@ -53,7 +53,6 @@ const toolOf = (name: string, run: (config: LangGraphRunnableConfig) => unknown)
 
 function scene(body: (context: WorkflowTest & ReturnType<typeof watchedSaver>) => unknown, crashes = false) {
   return testWorkflow((context) => body({ ...context, ...watchedSaver(context.althing) }), {
-    compatibility: '0.7',
     crashes,
   })
 }

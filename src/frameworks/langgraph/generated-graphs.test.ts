@@ -185,7 +185,7 @@ async function compare(stages: Stage[], isStreamed: boolean): Promise<void> {
       expect(new Set(keys.values()).size).toBe(keys.size)
       expect(found).toEqual(expected)
     },
-    { compatibility: '0.7', crashes: true },
+    { crashes: true },
   )
 }
 
@@ -222,14 +222,11 @@ test('callbacks hear of each call once, as they do without Althing', async () =>
   const [expected, found] = [[] as string[], [] as string[]]
   const plain = traced(expected, new MemorySaver())
   await converse(plain, (input) => plain.invoke(input, on('t')))
-  await testWorkflow(
-    async ({ althing }) => {
-      const graph = traced(found, watchedSaver(althing).saver)
-      const durable = durableGraph(althing, 'graph', graph)
-      await converse(graph, (input) => durable.invoke(input, on('t')))
-    },
-    { compatibility: '0.7' },
-  )
+  await testWorkflow(async ({ althing }) => {
+    const graph = traced(found, watchedSaver(althing).saver)
+    const durable = durableGraph(althing, 'graph', graph)
+    await converse(graph, (input) => durable.invoke(input, on('t')))
+  })
   expect(expected.filter((each) => !each.startsWith('chain'))).toHaveLength(7)
   expect(found.sort()).toEqual(expected.sort())
 })

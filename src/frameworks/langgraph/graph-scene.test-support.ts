@@ -18,7 +18,7 @@ export function turnOffLangSmith(): void {
 export const on = (thread_id: string) => ({ configurable: { thread_id } })
 
 export async function inMemory(): Promise<Althing> {
-  const althing = await open('memory:', { compatibility: '0.7', logger: { log: () => {} } })
+  const althing = await open('memory:', { logger: { log: () => {} } })
   onTestFinished(() => althing.close())
   return althing
 }

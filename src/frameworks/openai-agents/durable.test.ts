@@ -10,8 +10,7 @@ import { modelOf, useSpans } from './agent-scene.test-support.ts'
 import { durable, idempotencyKey } from './index.ts'
 
 const spans = useSpans()
-const scene = (body: (context: WorkflowTest) => unknown, crashes = false) =>
-  testWorkflow(body, { compatibility: '0.7', crashes })
+const scene = (body: (context: WorkflowTest) => unknown, crashes = false) => testWorkflow(body, { crashes })
 /** Calls the tool, and then repeats its output. */
 const calling = (name: string) =>
   modelOf(({ input }) => {
@@ -120,7 +119,7 @@ test("OpenAI's own client works by a model's name, with retries, tokens and a bu
   const runner = new Runner({
     modelProvider: new OpenAIProvider({ baseURL, apiKey: 'none', useResponses: false }),
   })
-  await using althing = await open('memory:', { compatibility: '0.7', logger: { log: () => {} } })
+  await using althing = await open('memory:', { logger: { log: () => {} } })
   const budget = althing.resilience.budget('model', { tokens: 100_000 })
   const turns = althing.workflows.open('turn', async (workflow) => {
     const own = durable(workflow, { runner, budget, modelStep: { backoff: { first: 1, max: 1 } } })

@@ -208,7 +208,7 @@ async function compare(team: Team): Promise<void> {
         expect([heard.sort(), spans.splice(0).sort()]).toEqual([expected.heard, expected.spans])
       hasCrashes = true
     },
-    { compatibility: '0.7', crashes: true },
+    { crashes: true },
   )
 }
 

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { bytesFromText } from '../../core/base/bytes.ts'
 import { objectFromBytes } from '../../core/base/json-bytes.ts'
-import { resultJson, dialectFor, type ValueDialect } from '../../core/contracts/values.ts'
+import { resultJson, type ValueDialect, valueDialects } from '../../core/contracts/values.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { limitsOf, type Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -64,7 +64,7 @@ export class SessionRecords {
     this.#world = world
     this.#rules = rules
     // Each cookie holds a date, which must cause no warning.
-    this.#dialect = dialectFor(world) === 'internal' ? 'quiet' : dialectFor(world)
+    this.#dialect = valueDialects.internal === 'internal' ? 'quiet' : valueDialects.internal
     this.#storage = sessionStorage(store, world, name)
   }
 

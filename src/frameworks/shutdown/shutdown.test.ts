@@ -219,7 +219,7 @@ const handlers: Record<string, (work: () => Promise<void>) => Promise<unknown>> 
     await althing.bus.publish('a', 1)
   },
   async 'a message of a topic'(work) {
-    const topic = althing.topics.topic('a')
+    const topic = althing.topics.open('a')
     const consumer = topic.consume('group')
     void (async () => {
       for await (const _ of consumer) await work()

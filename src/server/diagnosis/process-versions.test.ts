@@ -15,10 +15,10 @@ test('every kind of host and worker reports its version', async () => {
   await compute.work({ tasks: { one: () => 1 }, cpu: 1, memory: '64MiB' })
   await cron.schedule({ name: 'report', every: '1d', run: () => {} })
   for (const name of ['mail', 'mail-2', 'größe/*']) queues.open(name).process(() => {})
-  const orders = topics.topic<number>('orders')
+  const orders = topics.open<number>('orders')
   await orders.publish(1)
   await orders.consume('billing')[Symbol.asyncIterator]().next()
-  await streams.run('copy', (flow) => flow.from(orders).to(topics.topic('copies')), { partitions: 1 })
+  await streams.run('copy', (flow) => flow.from(orders).to(topics.open('copies')), { partitions: 1 })
   const seen = async () =>
     (await workerVersions(althing.raw)).map((each) => [
       each.version,

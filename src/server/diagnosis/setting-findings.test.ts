@@ -12,7 +12,7 @@ const messagesOf = async (store: Store) =>
   (await settingFindings(store, await workerVersions(store))).map(({ message }) => message)
 
 test('doctor shows each setting, and the changes for the blocks in use while a process lacks them', async () => {
-  await using althing = await open('memory:', { compatibility: newestRelease })
+  await using althing = await open('memory:')
   const { raw } = althing
   expect(await messagesOf(raw)).toEqual([])
   await althing.actors.open('carts', { state: {}, methods: { get: () => 1 } }).host()

@@ -9,7 +9,7 @@ test('counts the data of each block, and names what cannot be read', async () =>
   try {
     await althing.files.write('/a', 'abc')
     await althing.counters.add('c')
-    await althing.topics.topic('orders').publish(1)
+    await althing.topics.open('orders').publish(1)
     await althing.locks.acquire('l')
     await althing.store.put('k', 1)
     const { holdings, problems } = await readBack(raw, world)

@@ -130,7 +130,7 @@ test('a write after the last comparison is not lost', () =>
 test('a saga goes on writing under its lock', () =>
   moving(async (old, next, move) => {
     const define = (service: TransactionService) =>
-      service.saga('pay', async (saga) => {
+      service.open('pay', async (saga) => {
         const fence = await saga.lock('orders/7')
         await saga.sleep('wait', '20s')
         await saga.step(
@@ -155,7 +155,7 @@ test.each([false, true])('a feed misses no change, and repeats none unless it wa
       topics.feed('prices', { prefix: '/p/' })
       for (const key of keys) await put(app.store, `/p/${key}`, 1).then(() => sleep(app.world, 3_000))
       const seen: string[] = []
-      for await (const { key = '', data } of topics.topic('prices').read({ until: 'end' }))
+      for await (const { key = '', data } of topics.open('prices').read({ until: 'end' }))
         seen.push(`${data === undefined ? '-' : '+'}${key.slice(3)}`)
       await topics.close()
       return seen
@@ -224,7 +224,7 @@ test('a dry run changes nothing, and names what the cut-over then leaves behind'
     await put(old.store, '/b', 1, 60_000)
     await put(old.store, 'outside', 1)
     await new LockService(old).acquire('l')
-    await new TopicService(old).topic('orders').publish(1)
+    await new TopicService(old).open('orders').publish(1)
     const move = { ...whole, range: prefixRange('/'), withoutTopics: true }
     const revisions = () =>
       Promise.all([old, next].map(async ({ store }) => (await store.range({ key: 'x' })).revision))

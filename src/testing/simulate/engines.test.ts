@@ -18,11 +18,9 @@ test.each([
       await using althing = await open(url, { log })
       const queue = althing.queues.open<number>('doubles')
       queue.process(async ({ data }) => 2 * data)
-      const topic = althing.topics.topic<string>('news', { partitions: 1 })
+      const topic = althing.topics.open<string>('news', { partitions: 1 })
       await topic.publish('published')
-      const saga = althing.transactions.saga('order', (saga, item: string) =>
-        saga.step('reserve', () => item),
-      )
+      const saga = althing.workflows.open('order', (saga, item: string) => saga.step('reserve', () => item))
       const seen: unknown[] = [
         await althing.locks.with('a', { ttl: '5s' }, async () => 'locked'),
         await (await queue.add(21)).result(),
@@ -116,7 +114,7 @@ test('etcd rounds leases up and keeps no topics, and PostgreSQL takes only short
   simulate(async () => {
     const etcd = await open('etcd://a:2379')
     expect((await etcd.raw.grantLease({ ttlMs: 1_200 })).ttlMs).toBe(2_000)
-    await expect(async () => etcd.topics.topic('t').publish(1)).rejects.toThrow(/topics/)
+    await expect(async () => etcd.topics.open('t').publish(1)).rejects.toThrow(/topics/)
     const { store } = await open('postgres://db/shop')
     await expect(store.put('k'.repeat(3_000), 1)).rejects.toMatchObject({ code: 'too-large' })
   }, once))

@@ -39,7 +39,7 @@ const users = ({ actors }: Althing) =>
     methods: { save: (self, text: string) => self.set('profile', text) },
   })
 const approval = ({ workflows }: Althing) =>
-  workflows.saga('approval', (saga) => saga.waitFor('approved', { timeout: '30d' }))
+  workflows.open('approval', (saga) => saga.waitFor('approved', { timeout: '30d' }))
 
 /** Each ends with its first piece of work. */
 const starts: Record<string, (althing: Althing) => Promise<unknown>> = {

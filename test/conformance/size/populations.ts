@@ -205,9 +205,9 @@ export const populations: Partial<Record<string, Population | string>> &
   streams: {
     inputs: { operator: 'seen' },
     async open({ streams, topics }) {
-      const clicks = topics.topic<number>('clicks', { partitions: 1 })
+      const clicks = topics.open<number>('clicks', { partitions: 1 })
       const seen = { initial: () => 0, add: (count: number) => count + 1, result: (count: number) => count }
-      const totals = topics.topic('totals', { partitions: 1 })
+      const totals = topics.open('totals', { partitions: 1 })
       await streams.run('n', (flow) => flow.from(clicks).keyBy(String).aggregate('seen', seen).to(totals), {
         partitions: 1,
         commitEvery: '100ms',
@@ -220,7 +220,7 @@ export const populations: Partial<Record<string, Population | string>> &
   topics: {
     inputs: { 'deadLetters.group': 'g' },
     open({ topics }) {
-      const topic = topics.topic<number>('n', { partitions: 1 })
+      const topic = topics.open<number>('n', { partitions: 1 })
       topic.process('g', ({ data }) => (data % 4 === 0 ? Promise.reject(new Error('no')) : 0), {
         attempts: 1,
       })
@@ -232,7 +232,7 @@ export const populations: Partial<Record<string, Population | string>> &
           async () =>
             (
               await topics
-                .topic('n')
+                .open('n')
                 .lag('g')
                 .catch(() => undefined)
             )?.total,
@@ -247,7 +247,7 @@ export const populations: Partial<Record<string, Population | string>> &
       byKey: ({ workflows }) => workflows.search({ key: '0', order: 'newest', limit: 10 }),
     },
     open({ workflows }) {
-      const approval = workflows.saga('n', (saga) => saga.waitFor('approved'))
+      const approval = workflows.open('n', (saga) => saga.waitFor('approved'))
       return (i) => approval.start(i, { id: `${i}`, key: `${i}` })
     },
     settle: ({ workflows }) =>

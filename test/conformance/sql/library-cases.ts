@@ -80,7 +80,7 @@ export function testJoining<T extends SqlTransaction>(server: () => PostgresServ
     const s = await scene(server(), connect)
     await using althing = await open(server().url, { timeout: '1m' })
     const seen: unknown[] = []
-    const order = althing.workflows.saga(s.name, (saga, input) => saga.step('see', () => seen.push(input)))
+    const order = althing.workflows.open(s.name, (saga, input) => saga.step('see', () => seen.push(input)))
     await althing.queues.open(s.name).drained()
     await s.pool.query(`grant usage on schema althing to ${s.name};
       grant select, insert, update on all tables in schema althing to ${s.name}`)
@@ -99,7 +99,7 @@ export function testJoining<T extends SqlTransaction>(server: () => PostgresServ
   test('signals follow the commit, in order, even that of the start', async () => {
     const s = await scene(server(), connect)
     await using althing = await open(server().url, { timeout: '1m' })
-    const order = althing.workflows.saga(s.name, async (saga) => [
+    const order = althing.workflows.open(s.name, async (saga) => [
       await saga.waitFor('go'),
       await saga.waitFor('go'),
       await saga.waitFor('go'),
@@ -172,7 +172,7 @@ export function testSteps<T extends SqlTransaction>(server: () => PostgresServer
       await s.run(transaction, `${s.add} where current_setting('transaction_isolation') = 'serializable'`)
       return [awkward]
     }
-    const pay = (await opened()).transactions.saga('pay', async (saga, fails: boolean) => {
+    const pay = (await opened()).transactions.open('pay', async (saga, fails: boolean) => {
       const options = { isolation: 'serializable', attempts: 1, compensate: book } as const
       const result = await saga.transaction('book', s.database, book, options)
       if (fails)
@@ -192,7 +192,7 @@ export function testSteps<T extends SqlTransaction>(server: () => PostgresServer
   test('steps that time out while they fill the pool give it back', async () => {
     const s = await scene(server(), connect)
     const book = async (transaction: T) => void (await s.run(transaction, s.add))
-    const pay = (await opened()).transactions.saga('pay', (saga, timeout: string) =>
+    const pay = (await opened()).transactions.open('pay', (saga, timeout: string) =>
       saga.transaction('book', s.database, book, { timeout, attempts: 1 }),
     )
     await pay.run('1m')

@@ -69,7 +69,7 @@ const books: Record<string, (context: Context) => Promise<Book>> = {
     return { pay: async (payment) => queue.result((await queue.add(payment)).id), read: notes }
   },
   async workflows({ althing, note, notes }) {
-    const flow = althing.workflows.saga('pay', async (saga, payment: number) => {
+    const flow = althing.workflows.open('pay', async (saga, payment: number) => {
       await saga.step('book', async () => void (await note(payment)))
     })
     return { pay: (payment) => flow.run(payment, { id: String(payment) }), read: notes }
@@ -108,7 +108,7 @@ const books: Record<string, (context: Context) => Promise<Book>> = {
     }
   },
   async groups({ althing, name, note, notes, stop }) {
-    const topic = althing.topics.topic<number>(`${name}-payments`)
+    const topic = althing.topics.open<number>(`${name}-payments`)
     const consumer = topic.consume('billing', { ttl, commitEvery: '50ms' })
     const consume = async () => {
       for await (const { data } of consumer) await note(data)
@@ -136,7 +136,7 @@ const books: Record<string, (context: Context) => Promise<Book>> = {
     }
   },
   async streams({ althing: { topics, streams }, urls, name, mayRepeat, stop }) {
-    const [from, to] = [topics.topic<number>(`${name}-in`), topics.topic<number>(`${name}-out`)]
+    const [from, to] = [topics.open<number>(`${name}-in`), topics.open<number>(`${name}-out`)]
     const delivery = mayRepeat === true || urls.store.startsWith('redis') ? 'at-least-once' : 'exactly-once'
     const job = await streams.run(name, (flow) => flow.from(from).to(to), {
       ttl,

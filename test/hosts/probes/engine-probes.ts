@@ -41,10 +41,7 @@ export const engineProbes = {
   },
 
   async topic({ althing: { topics }, self, peer, passed }) {
-    const [incoming, outgoing] = [
-      topics.topic(self, { partitions: 2 }),
-      topics.topic(peer, { partitions: 2 }),
-    ]
+    const [incoming, outgoing] = [topics.open(self, { partitions: 2 }), topics.open(peer, { partitions: 2 })]
     follow(incoming.consume('probe'), (message) => passed(message.data))
     return (round) => outgoing.publish(round)
   },

@@ -13,7 +13,7 @@ const { url } = await startScriptedModel(async function* ({ messages }) {
 Object.assign(process.env, { MODEL_URL: url, MODEL: 'scripted' })
 const { historyOf, openAgents, save } = await import('./dist/agents.js')
 const { openTurns } = await import('./dist/turns.js')
-const althing = await open('memory:', { compatibility: '0.7', logger: { log() {} } })
+const althing = await open('memory:', { logger: { log() {} } })
 const agents = openAgents(althing)
 await agents.host()
 const chat = openTurns(althing, agents)

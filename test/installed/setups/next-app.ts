@@ -61,7 +61,7 @@ const say = (live, words, mayHang) => (step) => live.produce(step, async ({ writ
 export async function getChat() {
   const { workflows, bus } = await getAlthing()
   const live = bus.live('answer')
-  turns ??= workflows.saga('turn', async (saga) => {
+  turns ??= workflows.open('turn', async (saga) => {
     await saga.step('think', say(live, 'Thought'))
     await saga.step('answer', say(live, 'Answer', true))
     await saga.step('end', () => live.end())

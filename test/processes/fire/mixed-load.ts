@@ -11,7 +11,7 @@ interface Kind {
 
 const contentOf = (id: string): Buffer => Buffer.alloc(70_000, id)
 const writerOf = (id: string): string => id.slice(0, id.indexOf('-'))
-const topicOf = ({ topics }: Althing) => topics.topic<string>('orders', { partitions: 2 })
+const topicOf = ({ topics }: Althing) => topics.open<string>('orders', { partitions: 2 })
 const queueOf = ({ queues }: Althing, name: string) => queues.open<string>(name)
 
 function work(althing: Althing, queue: string): void {

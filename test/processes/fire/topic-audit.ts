@@ -17,7 +17,7 @@ export async function auditTopics(
   const problems: string[] = []
   const found = new Set<string>()
   const lastCounts = new Map<string, number>()
-  const orders = topics.topic<[number, number]>('orders')
+  const orders = topics.open<[number, number]>('orders')
   const offsets = (await orders.describe()).partitions.map((): number[] => [])
   for await (const { data, partition, offset } of orders.read({ until: 'end' })) {
     const [[life, count], name] = [data, data.join('/')]
@@ -32,7 +32,7 @@ export async function auditTopics(
       if (!found.has(`${life}/${count}`)) problems.push(`order ${life}/${count} is lost`)
   for (const [partition, wanted] of offsets.entries()) {
     let invoices = 0
-    for await (const { data } of topics.topic('invoices').read({ partitions: [partition], until: 'end' }))
+    for await (const { data } of topics.open('invoices').read({ partitions: [partition], until: 'end' }))
       if (data !== wanted[invoices++])
         problems.push(`invoice ${invoices} of partition ${partition} is of offset ${data}`)
     const counted = (await store.get(`billed/${partition}`))?.value

@@ -72,7 +72,7 @@ export async function topicStorm(options: TopicStormOptions): Promise<TopicStorm
   const consumers = [1, 2].map(() => new Party(cluster, 'consumer'))
   const althing = await cluster.open()
   const atLeader = (harm: (node: ClusterMember) => Promise<void>) => async () => {
-    const orders = althing.topics.topic('orders', { create: false })
+    const orders = althing.topics.open('orders', { create: false })
     const { leader } = pick((await eventually('the leaders', () => orders.describe())).partitions)
     const node = cluster.members.find(({ address }) => address === leader) as ClusterMember
     await harm(node)

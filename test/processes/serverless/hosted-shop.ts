@@ -2,7 +2,6 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { open } from 'althing'
 import { onTestFinished } from 'vitest'
-import { newestRelease } from '../../../src/core/contracts/compatibility.ts'
 import { PgBouncer } from '../../engines/servers/pg-bouncer.ts'
 import { PostgresServer, query } from '../../engines/servers/postgres-server.ts'
 import type { Execution, Order, Receipts } from '../fixtures/serverless-shop.ts'
@@ -30,7 +29,7 @@ export async function hostedShop(options: Omit<HostOptions, 'limitMs'>) {
   const ledger = join(scratchFolder('ledger'), 'steps')
   writeFileSync(ledger, '')
   // It defines nothing and has no hook, so it cannot help the host.
-  const observer = await open(server.url, { compatibility: newestRelease, serverless: true })
+  const observer = await open(server.url, { serverless: true })
   onTestFinished(() => observer.close())
   const orders = observer.workflows.open<Order, Receipts>('order')
   const env = { ...process.env, DATABASE_URL: pooler.url, LEDGER: ledger, WORK_TIMEOUT: `${workMs}` }

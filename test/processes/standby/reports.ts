@@ -54,7 +54,7 @@ export async function loadRelease(entry: string): Promise<(url: string) => Promi
 
 export function openBlocks({ topics }: Althing) {
   return {
-    topic: topics.topic<string>('messages', { partitions: 2 }),
+    topic: topics.open<string>('messages', { partitions: 2 }),
     events: topics.events('events', { types: { noted: {} } }),
   }
 }

@@ -31,7 +31,7 @@ export function openWorkload(althing: Althing) {
       jobs.process((job) => job.atEnd([{ op: 'put', key: donePrefix + job.data, value: new Uint8Array() }]), {
         concurrency: 4,
       }),
-    messages: althing.topics.topic<string>('messages', { partitions: 3 }),
+    messages: althing.topics.open<string>('messages', { partitions: 3 }),
     lists: althing.actors.open('lists', {
       state: { ids: [] as string[] },
       methods: {

@@ -70,7 +70,7 @@ export const chores: Record<Exclude<BlockName, Serving>, Chore> = {
   },
   async streams({ streams, topics }, name, signal) {
     const key = 'visitor'
-    const visits = topics.topic<string>('visitors', { retention: { time: '5m' } })
+    const visits = topics.open<string>('visitors', { retention: { time: '5m' } })
     const count = (flow: Flow) => flow.from(visits).keyBy().aggregate('seen', aggregates.count())
     await using _job = await streams.run('visitors', count, { signal })
     const seen = async () => (await streams.state<number>('visitors', 'seen', key, { signal })) ?? 0
@@ -79,7 +79,7 @@ export const chores: Record<Exclude<BlockName, Serving>, Chore> = {
     while ((await seen()) === before) await setTimeout(100, undefined, { signal })
   },
   async topics({ topics }, name, signal) {
-    const visits = topics.topic<string>('visits', { retention: { time: '5m' } })
+    const visits = topics.open<string>('visits', { retention: { time: '5m' } })
     await using consumer = visits.consume(name, { from: 'end', signal })
     await consumer.ready
     await visits.publish(name, { signal })

@@ -62,7 +62,7 @@ function orderSaga(althing: Althing) {
   })
   const payment = transactions.coordinator('pay', { account, parcel: transactions.queueParticipant(parcels) })
 
-  return transactions.saga('order', async (saga, order: number) => {
+  return transactions.open('order', async (saga, order: number) => {
     const id = String(order)
     const task = { ...patiently, id, keepFor, cpu: 0.01, memory: '1MiB' }
     await saga.step('invoice', () => compute.run('invoice', order, task), {

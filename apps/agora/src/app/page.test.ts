@@ -23,7 +23,7 @@ let worker: WorkerServer
 let url: string
 
 beforeEach(async () => {
-  althing = await open('memory:', { compatibility: '0.7' })
+  althing = await open('memory:')
   agora = new Agora({ althing, wallMs: () => Date.now() })
   worker = await startWorker('w1')
   url = `http://127.0.0.1:${worker.port}`

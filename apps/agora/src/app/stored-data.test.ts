@@ -32,7 +32,7 @@ async function startWorker(althing: Althing, hasServices = false) {
 }
 
 test('what Agora stored before it had actors opens whole, and changes go on from it', async () => {
-  const althing = await open('memory:', { compatibility: '0.7' })
+  const althing = await open('memory:')
   let worker: Awaited<ReturnType<typeof startWorker>> | undefined
   onTestFinished(async () => {
     await worker?.close()
@@ -81,7 +81,7 @@ test.each(['stored-by-0.2', 'stored-in-collections', 'stored-with-notification-i
       readonly events: readonly { readonly author: string }[]
       readonly answers: Readonly<Record<string, object>>
     }
-    const althing = await open('memory:', { compatibility: '0.7', accept: ['durable'] })
+    const althing = await open('memory:', { accept: ['durable'] })
     onTestFinished(() => althing.close())
     await althing.raw.txn({
       then: Object.entries(keys).map(([key, text]) => ({ op: 'put', key, value: Buffer.from(text) })),

@@ -24,7 +24,7 @@ let workers: Worker[]
 let url: string
 
 beforeEach(async () => {
-  althing = await open('memory:', { compatibility: '0.7' })
+  althing = await open('memory:')
   workers = await Promise.all(['w1', 'w2', 'w3'].map(startWorker))
   gateway = await createGateway(
     {

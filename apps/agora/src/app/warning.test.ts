@@ -6,7 +6,7 @@ import { FollowChanges } from './timelines/follow-changes.ts'
 import { warningOf } from './warning.ts'
 
 test('changed follows that cannot be checked are retried, and logged once a minute', async () => {
-  await using althing = await open('memory:', { compatibility: '0.7' })
+  await using althing = await open('memory:')
   const log = vi.spyOn(althing.world.logger, 'log').mockImplementation(() => {})
   const identify = vi.fn(() => Promise.reject(new Error('no store')))
   const audience = new Audience(async () => [])

@@ -12,7 +12,7 @@ const patient = { timeout: 90_000 }
 
 /** Two workers with all services, behind a gateway. Resolves with its URL. */
 async function startAgora(): Promise<string> {
-  const althing = await open('memory:', { compatibility: '0.7' })
+  const althing = await open('memory:')
   const { world, discovery: directory } = althing
   const workers: WorkerServer[] = []
   for (const id of ['w1', 'w2']) {

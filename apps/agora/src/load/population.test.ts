@@ -9,7 +9,7 @@ const ofSize = (agents: number): Population => new Population({ agents, seed: 1 
 const corpus = new Corpus(['A passage.'])
 
 async function newStore(): Promise<Store> {
-  const althing = await open('memory:', { compatibility: '0.7' })
+  const althing = await open('memory:')
   onTestFinished(() => althing.close())
   return althing.raw
 }

@@ -17,7 +17,7 @@ export function TopicList() {
       <ViewHead title={t('title')} about={t('about')} problem={problem} />
       {value?.length === 0 ? (
         <section class="panel">
-          <Empty text={t('none')} command="await althing.topics.topic('orders').publish({ id: 1 })" />
+          <Empty text={t('none')} command="await althing.topics.open('orders').publish({ id: 1 })" />
         </section>
       ) : null}
       <ListPanel

@@ -190,7 +190,7 @@ export class Caller {
   #checked(id: string, given: ActorCallOptions | undefined): ActorCallOptions | undefined {
     if (this.#isClosed) throw this.#closedError()
     checkedName('id', id)
-    const options = callOptions(this.#parts.world, given, optionNames, 'refuse')
+    const options = callOptions(given, optionNames)
     if (options !== undefined) checkOptions(options, this.#parts.kind.maxCallMs)
     if (this.calls.size >= actorLimits.callsMax)
       throw refusal('overloaded', `${actorLimits.callsMax} actor calls are already in flight; retry later`)

@@ -1,5 +1,5 @@
 import { keeps } from '../../../core/contracts/compatibility.ts'
-import { dialectOf } from '../../../core/contracts/values.ts'
+import { valueDialects } from '../../../core/contracts/values.ts'
 import { detached } from '../../../core/base/async-context.ts'
 import { bytesFromText } from '../../../core/base/bytes.ts'
 import { errorText } from '../../../core/base/error-text.ts'
@@ -66,7 +66,7 @@ export class HostLink {
     let json: string
     try {
       if (call.keepsKey) assertKeepsKeys(this.#host)
-      if (!call.isChecked) checkLoss(this.#world, 'input', call.input)
+      if (!call.isChecked) checkLoss('input', call.input)
       json = requestJson(this.#world, call, partition, token, leftMs)
     } catch (error) {
       return call.refuse(error)
@@ -167,7 +167,7 @@ export class HostLink {
 
 /** A `WireRequest`. */
 function requestJson(world: World, call: Call, partition: number, token: number, leftMs: number): string {
-  const input = messageJson('input', call.input, dialectOf(world))
+  const input = messageJson('input', call.input, valueDialects.internal)
   const trace = call.operation?.context
   const keyFlag = call.keepsKey ? requestFlags.keepsKey : requestFlags.dropsKey
   const flags = (call.isRepeat ? requestFlags.isRepeat : 0) | (call.keepsKey === undefined ? 0 : keyFlag)

@@ -66,7 +66,7 @@ export class Peeker {
     addresses: readonly (ActorFieldAddress | ActorEntryAddress)[],
     options: ActorPeekOptions = {},
   ): Promise<unknown[]> {
-    const settings = settingsOf(callOptions(this.#parts.world, options, valueOptionNames, 'refuse'))
+    const settings = settingsOf(callOptions(options, valueOptionNames))
     if (!Array.isArray(addresses))
       throw invalidArgument('addresses', addresses, 'a list of { id, field } or { id, map, key }')
     const partitions = this.#partitions ?? (await this.#countPartitions(settings))
@@ -79,7 +79,7 @@ export class Peeker {
   }
 
   async ids(field: string, options: ActorPeekIdsOptions = {}): Promise<string[]> {
-    const settings = settingsOf(callOptions(this.#parts.world, options, idOptionNames, 'refuse'))
+    const settings = settingsOf(callOptions(options, idOptionNames))
     const { prefix, after, limit } = checkedPage(options)
     const root = this.#rootOf(field)
     const span = spanAfter(root, prefix, after)

@@ -34,7 +34,7 @@ export class Teller {
     const { world, kind } = this.#parts
     kind.assertMethod(method)
     const { isRetried } = kind.retry
-    if (kind.refusesLoss) checkLoss(world, 'input', input)
+    if (kind.refusesLoss) checkLoss('input', input)
     const record = { id, method, input, isRetried, from: this.#name, traceparent: currentTraceparent() }
     this.#lastMs = Math.max(this.#lastMs, Math.floor(world.clock.wallMs()))
     const order = `${sortable(this.#lastMs)}.${sortable(++this.#count)}.${this.#name}`

@@ -352,7 +352,7 @@ test.for(['/outbox/', '/published/'])(
     await withHomes(async (plain, bed) => {
       const open = (app: App, wrap?: Wrap) => {
         const topics = new TopicService(app)
-        const topic = topics.topic<string>('placed')
+        const topic = topics.open<string>('placed')
         const parts = { ...bed.connect(app, wrap), topics: () => topics }
         return {
           topic,

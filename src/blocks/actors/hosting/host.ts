@@ -6,7 +6,7 @@ import { checkedName, leaseTtlMs, randomId } from '../../../core/block/names.ts'
 import type { ShutdownBudget } from '../../../core/block/shutdown-budget.ts'
 import { formatAddress, isLoopback, parseAddress } from '../../../core/contracts/address.ts'
 import { isPermanent, loopFailed } from '../../../core/contracts/background-failure.ts'
-import { keeps, releaseStamp } from '../../../core/contracts/compatibility.ts'
+import { keeps } from '../../../core/contracts/compatibility.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
@@ -35,6 +35,7 @@ import { HostPort } from './host-port.ts'
 import { Shutdown } from './shutdown.ts'
 import { Silo, type SiloSettings } from './silo.ts'
 import { standIn } from './stand-in.ts'
+import { version } from '../../../core/base/version.ts'
 
 interface Settings extends SiloSettings {
   readonly listen: string | undefined
@@ -247,7 +248,7 @@ export class Host implements ActorHost, LocalHost {
       address: this.#legacyListener?.address ?? this.address,
       tlsAddress: world.network.supportsPeerKeys === true ? this.address : undefined,
       program,
-      ...releaseStamp(world),
+      althing: version,
       secret: randomId(world, 32),
       isSealed: this.#isSealed,
       acceptsMonitors: true,

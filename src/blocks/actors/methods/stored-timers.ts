@@ -49,7 +49,7 @@ export class StoredTimers implements ActorTimers, Pending {
       )
     assertKnownOptions(schedule, ['method', 'input', 'after', 'at', 'every'])
     kind.assertInput(method, input)
-    if (kind.refusesLoss) checkLoss(world, 'input', input)
+    if (kind.refusesLoss) checkLoss('input', input)
     const everyMs = every === undefined ? undefined : Math.ceil(durationArgument('every', every, 100))
     const atMs = Math.ceil(Number(at ?? world.clock.wallMs() + durationArgument('after', delay ?? 0)))
     if (!(atMs >= 0 && atMs <= maxDateMs))

@@ -161,7 +161,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
     silo.kind.assertInput(method, input)
     const json = messageJson(
       'input',
-      checkLoss<MailRecord>(silo.world, 'input', { id, method, input }),
+      checkLoss<MailRecord>('input', { id, method, input }),
       silo.kind.dialect,
     )
     const extras = { from: this.id, isRetried: silo.kind.retry.isRetried, ...this.#trace() }
@@ -264,7 +264,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
   ): string {
     const silo = this.#silo
     if (type !== 'send') silo.kind.target(type, target)
-    if (silo.kind.refusesLoss) checkLoss(silo.world, 'input', input)
+    if (silo.kind.refusesLoss) checkLoss('input', input)
     const record: EffectRecord = {
       id: this.id,
       type,

@@ -10,7 +10,7 @@ import { readyRules } from './ready-rules.ts'
 
 test('the built-in rules find failing steps and failed runs', () =>
   simulate(async (app) => {
-    const service = new TransactionService({ ...app, world: { ...app.world, compatibility: '0.7' } })
+    const service = new TransactionService({ ...app, world: { ...app.world } })
     const start = async (name: string, status: number, attempts?: number) => {
       const charge = () => Promise.reject(Object.assign(new Error('no'), { status }))
       const flow = service.open(name, (workflow) => workflow.step('charge', charge), { attempts })

@@ -39,7 +39,7 @@ test('steps continue one stream, also in parallel, and a repeat replaces only it
     const large = 'x'.repeat(1_100_000)
     const following = shown(live)
     await althing.workflows
-      .saga('turn', async (saga) => {
+      .open('turn', async (saga) => {
         await saga.step('large', (step) => add(live, step, large))
         await Promise.all(
           ['a', 'b'].map((name) => saga.step(name, (step) => add(live, step, name), { attempts: 1 })),
@@ -211,7 +211,7 @@ test('a restarted workflow reopens the stream that its rollback ended', async ()
     await using althing = new Althing(store, world)
     const live = althing.bus.live('a')
     let runs = 0
-    const turn = althing.workflows.saga('turn', async (saga) => {
+    const turn = althing.workflows.open('turn', async (saga) => {
       await saga.step('open', (step) => live.produce(step, () => {}, { end: false }), {
         compensate: () => live.end({ error: 'stopped' }),
       })
@@ -233,7 +233,7 @@ test.each(['running', 'completed'])(
       const live = althing.bus.live('a')
       const steps: LiveOwner[] = []
       let run = 1
-      const report = althing.workflows.saga('report', async (saga, isContinued: boolean): Promise<void> => {
+      const report = althing.workflows.open('report', async (saga, isContinued: boolean): Promise<void> => {
         for (const name of isContinued ? ['d'] : ['a', 'b', 'c'])
           await saga.step(name, (step) => {
             steps.push({ ...step, signal: undefined })
@@ -276,7 +276,7 @@ test.each(['job', 'call', 'step'] as const)(
           if (attempts === 1) await aborted(signal)
         })
       }
-      const report = althing.workflows.saga('report', (saga, text: string) =>
+      const report = althing.workflows.open('report', (saga, text: string) =>
         saga.step('write', (step) => work(step, text)),
       )
       if (kind === 'step') await report.start('secret')

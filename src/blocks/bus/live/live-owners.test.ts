@@ -7,7 +7,7 @@ test('a workflow step that timed out can neither write to its stream nor end it'
     await using althing = new Althing(store, world)
     const live = althing.bus.live('a')
     const failures: unknown[] = []
-    const workflow = althing.workflows.saga('answer', async (saga) => {
+    const workflow = althing.workflows.open('answer', async (saga) => {
       await saga.step(
         'ask',
         async (step) => {

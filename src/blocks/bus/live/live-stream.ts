@@ -108,7 +108,7 @@ export class LiveStream<Chunk = string> {
    * Returns false if the stream had already ended.
    */
   async end(options: LiveEndOptions = {}): Promise<boolean> {
-    const call = callOptions(this.#parts.world, options, ['error', 'fence', ...callNames], 'refuse')
+    const call = callOptions(options, ['error', 'fence', ...callNames])
     const error = shortText('error', options.error, 1_000)
     return await this.#changeHead(call, (head) =>
       head.state === 'ended' ? undefined : { ...head, state: 'ended', error },
@@ -141,7 +141,7 @@ export class LiveStream<Chunk = string> {
    * the retention has passed, so that no retry can write it again. Does nothing if there is no such stream.
    */
   async erase(options: CallOptions = {}): Promise<void> {
-    options = callOptions(this.#parts.world, options, callNames, 'refuse')
+    options = callOptions(options, callNames)
     const [{ store, world, closing }, key] = [this.#parts, this.#key]
     closing.throwIfAborted()
     const [stored] = await readKeys(store, [key], options)
@@ -161,7 +161,7 @@ export class LiveStream<Chunk = string> {
 
   /** Returns the content stored so far, or `undefined` if the stream has not started or has expired. */
   async read(options: CallOptions = {}): Promise<LiveSnapshot<Chunk> | undefined> {
-    options = callOptions(this.#parts.world, options, callNames, 'refuse')
+    options = callOptions(options, callNames)
     const { store, closing } = this.#parts
     closing.throwIfAborted()
     const [stored] = await readKeys(store, [this.#key], options)
@@ -294,7 +294,7 @@ export class LiveStream<Chunk = string> {
   /** A route handler that was bound to `sse` gets the framework's `next` in place of options. */
   #encoderOf(options: (LiveResponseOptions & WithOwnEncoder) | undefined): LiveEncoder | undefined {
     if (options?.[ownEncoder] !== undefined) return options[ownEncoder]
-    if (typeof options === 'object') checkOptionNames(this.#parts.world, options, ['format'], 'warn')
+    if (typeof options === 'object') checkOptionNames(options, ['format'])
     const format = oneOf('format', options?.format ?? 'events', ['events', 'ai'])
     return format === 'ai' ? new UiMessageEncoder(this.name) : undefined
   }

@@ -15,7 +15,7 @@ import {
 } from '../../../core/contracts/errors.ts'
 import { every } from '../../../core/contracts/every.ts'
 import type { Compare, Operation } from '../../../core/contracts/store.ts'
-import { dialectFor, valueJson } from '../../../core/contracts/values.ts'
+import { valueJson, valueDialects } from '../../../core/contracts/values.ts'
 import { settledWithin, untilAborted, untilFired } from '../../../core/contracts/waiting.ts'
 import type { Timer } from '../../../core/contracts/world.ts'
 import { firstChunks } from './live-extensions.ts'
@@ -136,7 +136,7 @@ export class LiveWriter {
   #write(chunk: unknown): void {
     this.#aborted.signal.throwIfAborted()
     if (this.#hasReturned) throw finished()
-    const dialect = dialectFor(this.#parts.world)
+    const dialect = valueDialects.internal
     const text = valueJson('chunk', chunk, dialect === 'internal' ? 'quiet' : dialect)
     if (text === '') throw invalidArgument('chunk', chunk, 'a JSON value')
     const bytes = Buffer.byteLength(text)

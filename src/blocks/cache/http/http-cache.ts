@@ -61,7 +61,7 @@ export function createHttpCache(given: HttpCacheOptions): HttpCache {
     resolveAliases(given, { maxBytes: 'bytesMax', maxBodyBytes: 'bodyBytesMax' }),
   )
   const { world, cache } = options
-  checkOptionNames(world, options, [...Object.keys(httpCacheDefaults), 'world', 'cache'])
+  checkOptionNames(options, [...Object.keys(httpCacheDefaults), 'world', 'cache'])
   const bytesMax = wholeNumber('bytesMax', options.bytesMax, 1, Number.MAX_SAFE_INTEGER)
   const pages = new PageCache(
     world,

@@ -133,12 +133,7 @@ class SlottedCache<V> implements MemoryCache<V> {
   readonly #stats = { hits: 0, misses: 0, sets: 0, evicted: 0, expired: 0, idle: 0, replaced: 0, deleted: 0 }
 
   constructor(options: MemoryCacheOptions<V>) {
-    options = callOptions(
-      options.world,
-      options,
-      [...Object.keys(memoryCacheDefaults), 'world', 'weigh', 'onEvict'],
-      'warn',
-    )
+    options = callOptions(options, [...Object.keys(memoryCacheDefaults), 'world', 'weigh', 'onEvict'])
     this.#options = withDefaults(memoryCacheDefaults, options)
     checkOptions(this.#options)
     this.#times = new EntryTimes(options.world)
@@ -180,7 +175,7 @@ class SlottedCache<V> implements MemoryCache<V> {
   }
 
   set(key: string, value: V, options: EntryOptions = {}): void {
-    options = callOptions(this.#options.world, options, entryOptionNames)
+    options = callOptions(options, entryOptionNames)
     const { ttlMs = this.#options.ttlMs, idleMs = this.#options.idleMs } = options
     const weighed = options.weight ?? this.#options.weigh?.(value, key) ?? 1
     const weight = weighed === 0 ? 1 : weighed

@@ -8,7 +8,7 @@ import { resolveAliases } from '../../../core/contracts/option-aliases.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { asAlthingError, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { callListener, logUserError } from '../../../core/contracts/log-user-error.ts'
-import { valueJson, dialectFor } from '../../../core/contracts/values.ts'
+import { valueJson, valueDialects } from '../../../core/contracts/values.ts'
 import { abortedError, settledWithin, untilAborted } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import { copyValue } from '../../../core/base/copy-value.ts'
@@ -178,7 +178,7 @@ export class ReplicatedCache<V, Read = V> {
   /** Use {@link openReplicatedCache}. */
   constructor({ world, members }: ReplicatedCacheDependencies, given: ReplicatedCacheOptions<V>) {
     const options = resolveAliases(given, { maxEntries: 'entriesMax', maxBytes: 'bytesMax' })
-    checkOptionNames(world, options, optionNames)
+    checkOptionNames(options, optionNames)
     this.#sharesValues = keeps(world, 'cache-copies')
     const { name, resolve = 'last-writer', listen = loopbackAddress, secret } = options
     if (typeof resolve !== 'function' && resolve !== 'last-writer' && resolve !== 'siblings')
@@ -282,7 +282,7 @@ export class ReplicatedCache<V, Read = V> {
     key: string,
     options: { readonly timeout?: Duration; readonly signal?: AbortSignal } = {},
   ): Promise<Read | undefined> {
-    checkOptionNames(this.#world, options, ['timeout', 'signal'])
+    checkOptionNames(options, ['timeout', 'signal'])
     const { timeout = 1_000, signal } = options
     const timeoutMs = durationArgument('timeout', timeout)
     this.#assertOpen()
@@ -516,7 +516,7 @@ function checkKey(key: string): void {
 }
 
 function jsonOf(world: Setting, value: unknown): string {
-  const text = valueJson('value', checkLoss(world, 'value', value), dialectFor(world))
+  const text = valueJson('value', checkLoss('value', value), valueDialects.internal)
   if (text === '') throw invalidArgument('value', value, 'a JSON value')
   const bytes = Buffer.byteLength(text)
   const { valueBytesMax } = replicatedCacheLimits

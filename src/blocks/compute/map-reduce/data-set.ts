@@ -52,7 +52,7 @@ export class DataSet<K extends Key = string, Value = unknown> {
    * does not matter.
    */
   async *batches(options: { readonly sorted?: boolean } = {}): AsyncGenerator<[K, Value][]> {
-    checkOptionNames(this.#parts.world, options, ['sorted'], 'warn')
+    checkOptionNames(options, ['sorted'])
     for await (const chunk of options?.sorted === false ? this.#run.chunks() : this.#run.pairs()) {
       const values = copyItems(chunk.values, [])
       yield copyItems(chunk.keys, []).map((key, at) => [key as K, values[at] as Value])

@@ -30,7 +30,7 @@ export function checkInput(input: JobInput, setting: Setting): void {
   const isObject = typeof input === 'object' && input !== null
   if (isObject && (Symbol.iterator in input || Symbol.asyncIterator in input)) return
   if (isObject && !('files' in input && 'stored' in input)) {
-    checkOptionNames(setting, input, ['files', 'stored', ...formatOptions])
+    checkOptionNames(input, ['files', 'stored', ...formatOptions])
     const paths = 'stored' in input ? input.stored : input.files
     if ([paths].flat().every((path) => typeof path === 'string')) return void checkedFormat(input)
   }

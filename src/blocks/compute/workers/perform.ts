@@ -17,7 +17,7 @@ import { graceMs, type InputFiles, type TaskCall, type TaskOutcome, type TaskSer
 import { refusalIn } from '../../../core/retries/refusal-wait.ts'
 import { asAttempt } from '../../../core/retries/work-attempt.ts'
 import { unlessFailedResponse, wishFor } from '../../../core/retries/judge-failure.ts'
-import { causeField } from '../../../core/retries/stored-error.ts'
+import { storedError } from '../../../core/retries/stored-error.ts'
 import { keeps } from '../../../core/contracts/compatibility.ts'
 
 /** The second argument of a task's function. */
@@ -51,13 +51,13 @@ export function namesIn(exports: object): string[] {
 }
 
 export function failed(error: unknown, place: Partial<Performer & TaskCall> = {}): TaskOutcome {
-  const wish = wishFor(place, error)
+  const wish = wishFor(error)
   const message = failureText(error).slice(0, 2_000)
   const refusal = refusalIn(error)
   return {
     ...(refusal && { refusal }),
     ...(Object.keys(wish).length > 0 && { wish }),
-    failure: { reason: 'failed', message, stack: stackOf(error, place), ...causeField(place, error) },
+    failure: { reason: 'failed', message, stack: stackOf(error, place), cause: storedError(error) },
   }
 }
 
@@ -99,7 +99,7 @@ export async function perform(
       fence: { key: runKey(worker, id), token },
       checkpoint: checkpointOver(call.saved, (state) => services.save(state), `lossless${marks}`),
       atEnd: (operations) => {
-        const request = endTxn(call, operations)
+        const request = endTxn(operations)
         compare.push(...request.compare)
         writes.push(...request.then)
         checks.push(assertSameStore(operations, context.fence))
@@ -107,7 +107,7 @@ export async function perform(
     }
     const running = new RunningTask(task.depth ?? 0, (is) => void services.setWaiting?.(is).catch(() => {}))
     const returned = await running.run(() => asAttempt(context, () => exported(input, context)))
-    if (!keeps(call, 'failure-rule')) unlessFailedResponse(call, returned)
+    if (!keeps(call, 'failure-rule')) unlessFailedResponse(returned)
     const result = boundedResult('result', returned, undefined, `internal${marks}`)
     for (const check of checks) await check
     return { result, writes, compare }

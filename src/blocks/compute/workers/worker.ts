@@ -1,4 +1,4 @@
-import { releaseStamp, keeps } from '../../../core/contracts/compatibility.ts'
+import { keeps } from '../../../core/contracts/compatibility.ts'
 import { drainWithin, type ShutdownBudget } from '../../../core/block/shutdown-budget.ts'
 import { untilTickMs, forUpkeep } from '../../../core/contracts/beat.ts'
 import { isPermanent } from '../../../core/contracts/background-failure.ts'
@@ -34,6 +34,7 @@ import { RefusalLog } from '../../../core/retries/refusal-wait.ts'
 import { interrupt } from '../../../core/block/interrupt.ts'
 import { checkOptionNames } from '../../../core/contracts/call-options.ts'
 import { warningIfSlow } from '../../../core/block/slow-close.ts'
+import { version } from '../../../core/base/version.ts'
 
 /** Options for joining the pool as a worker. */
 export interface ComputeWorkerOptions extends MachineOptions {
@@ -129,7 +130,7 @@ export class ComputeWorker {
 
   /** Takes no more tasks, lets its tasks finish, hands its services over, and closes. The signal ends only the wait. */
   async drain(options: { readonly signal?: AbortSignal } = {}): Promise<void> {
-    checkOptionNames(this.#parts.world, options, ['signal'])
+    checkOptionNames(options, ['signal'])
     await untilAborted(this.#drain(), options.signal)
   }
 
@@ -289,7 +290,7 @@ function factsOf(
   return {
     name: checkedName('name', name),
     program,
-    ...releaseStamp(world),
+    althing: version,
     readsColumns: true,
     zone: zone === undefined ? undefined : checkedName('zone', zone),
     labels: checkedLabels(options.labels),

@@ -97,7 +97,7 @@ export class MachineElector<Message extends Addressed> implements Elector {
   }
 
   async campaign(options: { readonly signal?: AbortSignal } = {}): Promise<ElectedTerm> {
-    checkOptionNames(this.#parts.world, options, ['signal'])
+    checkOptionNames(options, ['signal'])
     const { signal } = options
     if (signal?.aborted === true) throw abortedError(signal)
     if (this.#end !== undefined) throw this.#end
@@ -119,7 +119,7 @@ export class MachineElector<Message extends Addressed> implements Elector {
   }
 
   observe(options: { readonly signal?: AbortSignal } = {}): AsyncIterable<ElectorLeader | undefined> {
-    checkOptionNames(this.#parts.world, options, ['signal'])
+    checkOptionNames(options, ['signal'])
     return eachWithAnySignal([options.signal, this.#ended.signal], (over) => {
       const seen = new Conflated<ElectorLeader | undefined>()
       const stop = this.#leaders.subscribe((leader) => seen.set(leader))

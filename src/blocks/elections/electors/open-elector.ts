@@ -76,7 +76,7 @@ export async function openElector(options: ElectorOptions): Promise<Elector> {
     throw invalidArgument('algorithm', options.algorithm, `one of: ${electorAlgorithms.join(', ')}`)
   if (options.algorithm === 'lock') return new LockElector(options)
   const { world, id, members, folder, secret } = options
-  checkOptionNames(world, options, optionNames)
+  checkOptionNames(options, optionNames)
   keySegment('election', options.election)
   if (members.length < 1 || members.length > 100)
     throw invalidArgument('members', members.length, '1 to 100 members')

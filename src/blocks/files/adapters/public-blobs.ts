@@ -37,8 +37,8 @@ export function publicBlobs(setting: Setting, blobs: Blobs): OpenBlobs {
   for (const [name, [at, ...own]] of Object.entries(calls)) {
     const known = [...own, ...callNames]
     const call = async (...given: (object | undefined)[]): Promise<unknown> => {
-      given[at] = callOptions(setting, given[at], known)
-      return await Reflect.get(blobs, name)(...given.map((each) => unlessTruncated(setting, each)))
+      given[at] = callOptions(given[at], known)
+      return await Reflect.get(blobs, name)(...given.map((each) => unlessTruncated(each)))
     }
     if (Reflect.get(blobs, name) !== undefined) Reflect.set(checked, name, call)
   }

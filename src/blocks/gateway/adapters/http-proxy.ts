@@ -63,10 +63,7 @@ export class NodeHttpProxyHost implements HttpProxyHost {
     const { address, tls, compatibility, ...given } = resolveAliases(options, aliases)
     const { host, port } = parseAddress(address, 'listen')
     const names = Object.keys(httpProxyDefaults) as (keyof Bounds)[]
-    const bounds: Bounds = withDefaults(
-      httpProxyDefaults,
-      callOptions({ compatibility }, given, names, 'warn'),
-    )
+    const bounds: Bounds = withDefaults(httpProxyDefaults, callOptions(given, names))
     for (const name of names)
       if (!(bounds[name] >= 0)) throw invalidArgument(`limits.${name}`, bounds[name], 'a number, 0 or more')
     const certificates = tls === undefined ? undefined : new ServerCertificates(tls, this.#logger)

@@ -1,4 +1,3 @@
-import { handlerContext } from '../../../core/block/handler-context.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { withDefaults } from '../../../core/base/with-defaults.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
@@ -8,6 +7,7 @@ import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { type BridgedMessage, type BridgeEnd, type BridgePlace, isRefused } from './bridge-end.ts'
 import { type BridgedQueue, QueueEnd } from './queue-end.ts'
+import { detached } from '../../../core/base/async-context.ts'
 
 export interface BridgeOptions {
   /** The source: an Althing queue, or a queue of another broker (see {@link rabbit}). */
@@ -37,7 +37,7 @@ export class Bridge {
   constructor(world: World, from: BridgeEnd, to: BridgeEnd, concurrency: number) {
     this.#world = world
     this.#ends = [from, to]
-    const context = handlerContext(world)
+    const context = detached
     this.#running = context(() =>
       from.receive((message, lost) => context(() => this.#move(to, message, lost)), {
         concurrency,

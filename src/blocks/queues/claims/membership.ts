@@ -1,5 +1,4 @@
 import type { ProcessRecord } from '../../../core/base/version.ts'
-import { releaseStamp } from '../../../core/contracts/compatibility.ts'
 import { createDeferred } from '../../../core/base/deferred.ts'
 import { isAbsent, isPresent, putJson } from '../../../core/block/key-operations.ts'
 import { nameOfSegment, randomId } from '../../../core/block/names.ts'
@@ -15,6 +14,7 @@ import { lastSegment } from '../queue-keys.ts'
 import type { QueueLink } from '../queue-link.ts'
 import { Chore } from './chore.ts'
 import type { Decide } from './claim.ts'
+import { version } from '../../../core/base/version.ts'
 
 /** In `members/WORKER`. */
 export interface MemberRecord extends ProcessRecord {
@@ -90,7 +90,7 @@ export class Membership {
     await this.#barOldDispatcher([
       putJson(
         link.keys.of('members', this.name),
-        { ...releaseStamp(link.world), program, lendsJobs, settings },
+        { althing: version, program, lendsJobs, settings },
         this.lease.id,
       ),
     ])
@@ -196,9 +196,7 @@ export class Membership {
     const key = link.keys.of('members', this.name)
     await link.store.txn({
       compare: [isPresent(key)],
-      then: [
-        putJson(key, { ...releaseStamp(link.world), program, lendsJobs, settings, perSecond }, this.lease.id),
-      ],
+      then: [putJson(key, { althing: version, program, lendsJobs, settings, perSecond }, this.lease.id)],
     })
     this.#meter.reported = perSecond
     this.#reportAtMs = nowMs + Math.min(idleTicks * tickMs, (this.count - 1) * reportMsPerMember)

@@ -8,7 +8,7 @@ import { Budget } from './budget.ts'
 import type { BudgetRules } from './budget-options.ts'
 
 const budgetOf = ({ store, world }: App, rules: BudgetRules): Budget =>
-  new Althing(store, world, { compatibility: '0.7' }).resilience.budget('model', rules)
+  new Althing(store, world).resilience.budget('model', rules)
 const times = <T>(length: number, each: (index: number) => T): T[] =>
   Array.from({ length }, (_, i) => each(i))
 

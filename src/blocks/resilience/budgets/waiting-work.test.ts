@@ -33,7 +33,7 @@ const kinds: Record<string, (althing: Althing, handle?: Handle) => Start> = {
 }
 
 function open({ store, world }: App, rules: BudgetRules): { althing: Althing; budget: Budget } {
-  const althing = new Althing(store, world, { compatibility: '0.7' })
+  const althing = new Althing(store, world)
   return { althing, budget: althing.resilience.budget('model', rules) }
 }
 
@@ -99,7 +99,7 @@ test.each(Object.entries(kinds))(
         return althing
       }
       const first = work(app)
-      const start = kind(new Althing(app.store, app.world, { compatibility: '0.7' }))
+      const start = kind(new Althing(app.store, app.world))
       await start('ada', { key: 'ada' })
       await start('bob', { key: 'bob' })
       await sleep(app.world, 1_000)
@@ -139,7 +139,7 @@ test('three workers keep a provider busy without a 429, and serve small owners a
         }
         althing.workflows.open('turn', turn, { perKey: { concurrency: 1_000 } })
       })
-    const turns = new Althing(app.store, app.world, { compatibility: '0.7' }).workflows.open<null>('turn')
+    const turns = new Althing(app.store, app.world).workflows.open<null>('turn')
     await sleep(app.world, 1_000)
     const ask = async (key: string, priority = 0, fromMs = now()) => (
       await turns.run(null, { key, priority }), now() - fromMs

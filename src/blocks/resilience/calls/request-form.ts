@@ -21,7 +21,7 @@ export async function bodyOf(
     throw invalidArgument('body', 'a stream', 'read into memory first, because a retry must send it again')
   if (!isFormOrBytes(body))
     return {
-      bytes: valueJson('body', checkLoss(world, 'body', body, true), 'shared'),
+      bytes: valueJson('body', checkLoss('body', body, true), 'shared'),
       headers: { 'content-type': 'application/json' },
     }
   const encoded = new Response(body as Blob)

@@ -2,7 +2,7 @@ import { channel } from 'node:diagnostics_channel'
 import { withAnySignal } from '../../../core/base/any-signal.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import { keeps } from '../../../core/contracts/compatibility.ts'
-import { sharedJsonParser } from '../../../core/contracts/values.ts'
+import { parseSharedJson } from '../../../core/contracts/values.ts'
 import { AlthingError, invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
 import type { HttpAnswer, HttpClient } from '../../../core/contracts/http-client.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
@@ -150,7 +150,7 @@ export class ServiceClient<Api extends object = ServiceApi> {
       ...options
     }: Pick<CallOptions, 'signal' | 'key'> & { readonly once?: boolean; readonly route?: string } = {},
   ): Promise<T> {
-    checkOptionNames(this.#parts.world, options, runOptions)
+    checkOptionNames(options, runOptions)
     const { clock } = this.#parts.world
     // A key picks one instance, whose load says nothing about the others.
     const throttle = key === undefined ? this.#throttle : undefined
@@ -231,7 +231,7 @@ export class ServiceClient<Api extends object = ServiceApi> {
 
   #parsed(text: string): unknown {
     try {
-      return sharedJsonParser(this.#parts.world)(text)
+      return parseSharedJson(text)
     } catch (cause) {
       const message = `${this.service} sent a response with a JSON content type but invalid JSON: ${errorText(cause)}`
       throw new AlthingError('corrupt', message, { cause, outcome: 'unknown' })

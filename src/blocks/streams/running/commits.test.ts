@@ -74,17 +74,17 @@ function count(althing: Althing, name: string, options?: JobOptions) {
     name,
     (flow) =>
       flow
-        .from(topics.topic<number>('in', { partitions: 2 }))
+        .from(topics.open<number>('in', { partitions: 2 }))
         .keyBy((n) => n % 3)
         .aggregate('n', aggregates.count())
-        .to(topics.topic('out', { partitions: 1 })),
+        .to(topics.open('out', { partitions: 1 })),
     { partitions: 2, ttl: '2s', ...options },
   )
 }
 
 /** Waits for so many results, and for any that might follow. */
 async function countsOf({ topics, world }: Althing, total: number): Promise<unknown[][]> {
-  const read = () => all(topics.topic('out', { partitions: 1 }).read({ until: 'end' }))
+  const read = () => all(topics.open('out', { partitions: 1 }).read({ until: 'end' }))
   await pollUntil(world, async () => (await read()).length >= total, { everyMs: 500, timeoutMs: 120_000 })
   await pause(world, 10_000)
   const results = await read()
@@ -103,7 +103,7 @@ test.each(seedsUpTo(1, 3))(
       const others = [new Althing(raw, world), new Althing(raw, world)]
       for (const each of others) await count(each, 'first')
       for (let n = 0; n < 90; n++) {
-        await althing.topics.topic('in', { partitions: 2 }).publish(n)
+        await althing.topics.open('in', { partitions: 2 }).publish(n)
         await pause(world, 200)
         const { members } = await JobView.read(raw, 'first', {})
         const expelled = members[world.random.integer(0, 1)]
@@ -120,7 +120,7 @@ test.each(seedsUpTo(1, 3))(
 test('a job whose last commit the log has forgotten stops, until it is allowed to repeat', () =>
   onBroker(1, async (althing, broker) => {
     const { world, raw } = althing
-    await althing.topics.topic('in', { partitions: 2 }).publish(0)
+    await althing.topics.open('in', { partitions: 2 }).publish(0)
     broker.draw = (hasRecords) => (hasRecords ? 'before' : undefined)
     const job = await count(althing, 'job')
     await pause(world, 5_000)
@@ -136,7 +136,7 @@ test('a job whose last commit the log has forgotten stops, until it is allowed t
 
 test('a job that was made at-least-once uses no transactions, and has no savepoints', () =>
   onBroker(1, async (althing, broker) => {
-    await althing.topics.topic('in', { partitions: 2 }).publish(0)
+    await althing.topics.open('in', { partitions: 2 }).publish(0)
     await count(althing, 'job', { delivery: 'at-least-once' })
     expect(await countsOf(althing, 1)).toEqual([[1], [], []])
     expect(broker.groups.size).toBe(0)

@@ -1,4 +1,3 @@
-import { releaseStamp } from '../../../core/contracts/compatibility.ts'
 import { LinkedSignal } from '../../../core/base/any-signal.ts'
 import { Backoff } from '../../../core/base/backoff.ts'
 import { createDeferred } from '../../../core/base/deferred.ts'
@@ -30,6 +29,7 @@ import { Commits } from './commits.ts'
 import { firstCheckpoint } from './first-checkpoint.ts'
 import { Instance } from './instance.ts'
 import type { FoundTopic } from './outputs.ts'
+import { version } from '../../../core/base/version.ts'
 
 export interface MemberParts extends JobParts {
   readonly log: Log
@@ -71,10 +71,7 @@ export class JobMember {
     const { store, world, keys, lease, program, stages, leaving } = this.#parts
     const { signal } = this.#over
     try {
-      const then = [
-        putJson(this.#key, { program, ...releaseStamp(world) }, lease.id),
-        deleteKey(keys.failure),
-      ]
+      const then = [putJson(this.#key, { program, althing: version }, lease.id), deleteKey(keys.failure)]
       await throughOutages(world, signal, () => store.txn({ then }, { signal }))
       const onState = ({ kvs }: Pick<JobView, 'kvs'>): void => this.#see(new JobView(keys, kvs))
       followRange({ store, world, range: keys.all, signal, onState }).catch((error: unknown) =>

@@ -33,9 +33,9 @@ const pages = ['home', 'cart', 'help']
 
 export function clickTopics(service: TopicService): ClickTopics {
   return {
-    clicks: service.topic<Click>('clicks', { partitions }),
-    prices: service.topic<Price>('prices', { partitions }),
-    results: service.topic<string>('results', { partitions: 1 }),
+    clicks: service.open<Click>('clicks', { partitions }),
+    prices: service.open<Price>('prices', { partitions }),
+    results: service.open<string>('results', { partitions: 1 }),
   }
 }
 

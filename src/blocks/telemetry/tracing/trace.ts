@@ -28,7 +28,7 @@ export interface SpanDetails {
  * ```
  */
 export function trace<T>(name: string, work: () => T, details?: SpanDetails): T {
-  if (details) checkOptionNames({}, details, ['attributes'])
+  if (details) checkOptionNames(details, ['attributes'])
   const isSampled = currentOperation() === undefined && samples()
   if (!isSampled && !isTraced()) return work()
   const traced = (): T => traceOperation({ name, isSampled, attributes: details?.attributes ?? {} }, work)

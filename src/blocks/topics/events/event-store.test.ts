@@ -210,7 +210,7 @@ describe('a stream', () => {
         })
       const huge = [{ type: 'noted' as const, data: 'x'.repeat(600_000) }]
       await expect(events.append('ann', huge, first)).rejects.toMatchObject({ code: 'too-large' })
-      await topics.topic('short', { retention: { time: '1d' } }).describe()
+      await topics.open('short', { retention: { time: '1d' } }).describe()
       await expect(topics.events('short', { types }).append('ann', paid(1), first)).rejects.toThrow(
         'deletes old',
       )
@@ -223,7 +223,7 @@ describe('a stream', () => {
       const topics = topicsOf(app)
       const events = topics.events('bank', { types })
       for (const n of upTo(2)) await events.append('ann', paid(n), { expectedVersion: n - 1 })
-      await topics.topic('bank').trim({ offsets: { 0: 1 } })
+      await topics.open('bank').trim({ offsets: { 0: 1 } })
       await expect(events.load('ann', amounts)).rejects.toMatchObject({ code: 'compacted' })
       const runner = events.projection('sums', sums()).start()
       await eventually(app.world, () => expect(runner.failure).toMatchObject({ code: 'corrupt' }))
@@ -253,7 +253,7 @@ describe('a projection', () => {
       await events.append('ann', paid(10), { expectedVersion: 1 })
       await late?.()
       await projection.caughtUp()
-      expect(await all(topics.topic('bank').read({ until: 'end' }))).toHaveLength(3)
+      expect(await all(topics.open('bank').read({ until: 'end' }))).toHaveLength(3)
       expect(await model.get('ann')).toBe(11)
       expect((await events.load('ann', amounts)).state).toEqual([1, 10])
     }))

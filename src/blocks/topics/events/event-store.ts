@@ -107,12 +107,7 @@ export class EventStore<Types extends EventTypes = EventTypes> {
    * @throws `conflict` if the stream is not at `expectedVersion`. `details.actual` has its version.
    */
   async append(stream: string, events: readonly NewEvent<Types>[], options: AppendOptions): Promise<number> {
-    options = callOptions(
-      this.#access.world,
-      options,
-      ['expectedVersion', 'id', 'fence', 'transaction', ...callNames],
-      'refuse',
-    )
+    options = callOptions(options, ['expectedVersion', 'id', 'fence', 'transaction', ...callNames])
     const { expectedVersion, id, fence, transaction, ...call } = options
     wholeNumber('expectedVersion', expectedVersion, 0)
     if (events?.length === 0) throw invalidArgument('events', events, 'a list of one or more events')
@@ -125,7 +120,7 @@ export class EventStore<Types extends EventTypes = EventTypes> {
 
   /** Yields the events that the stream has when iteration starts, oldest first. */
   read(stream: string, options: ReadStreamOptions = {}): AsyncIterable<StreamEvent<Types>> {
-    options = callOptions(this.#access.world, options, ['after', 'transaction', ...callNames], 'refuse')
+    options = callOptions(options, ['after', 'transaction', ...callNames])
     const { after = 0, ...call } = options
     checkedName('stream', stream)
     wholeNumber('after', after, 0)
@@ -138,7 +133,7 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     fold: Fold<Types, State>,
     options: Omit<ReadStreamOptions, 'after'> = {},
   ): Promise<Loaded<State>> {
-    options = callOptions(this.#access.world, options, ['transaction', ...callNames], 'refuse')
+    options = callOptions(options, ['transaction', ...callNames])
     const { transaction, ...rest } = options
     return await this.#whileOpen(rest, async (call) => {
       const joined = transaction === undefined ? undefined : await this.#join(transaction, call)
@@ -158,7 +153,7 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     decide: Decide<Types, State>,
     options: ExecuteOptions = {},
   ): Promise<number> {
-    options = callOptions(this.#access.world, options, ['id', 'fence', 'transaction', ...callNames], 'refuse')
+    options = callOptions(options, ['id', 'fence', 'transaction', ...callNames])
     if (typeof decide !== 'function') throw invalidArgument('decide', decide, 'a function')
     const { id: given, fence, transaction, ...rest } = options
     const id = this.#idOf(given)

@@ -102,7 +102,7 @@ export class Projection<Types extends EventTypes = EventTypes> {
    * Waits until all events acknowledged before this call have been applied. There is no timeout by default.
    */
   async caughtUp(options: CallOptions = {}): Promise<void> {
-    options = callOptions(this.#parts.access.world, options, callNames, 'refuse')
+    options = callOptions(options, callNames)
     const { access, topic, streams } = this.#parts
     const { timeoutMs = Infinity } = options
     if (timeoutMs !== Infinity) wholeNumber('timeoutMs', timeoutMs, 1, 2 ** 31 - 1)
@@ -128,7 +128,7 @@ export class Projection<Types extends EventTypes = EventTypes> {
 
   /** Deletes this version's state and position. Rejects with `conflict` while it is live, or runs anywhere. */
   async remove(options: CallOptions = {}): Promise<void> {
-    options = callOptions(this.#parts.access.world, options, callNames, 'refuse')
+    options = callOptions(options, callNames)
     const { store } = this.#parts.access
     const group = this.#groupKeys
     const [live] = await readKeys(store, [this.#keys.live], options)

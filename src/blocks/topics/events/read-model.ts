@@ -72,13 +72,13 @@ export class ReadModel<Value = unknown> {
 
   /** Returns the live version, or `undefined` if the projection has never started. */
   async version(options: CallOptions = {}): Promise<number | undefined> {
-    options = callOptions(this.#setting, options, callNames, 'refuse')
+    options = callOptions(options, callNames)
     return (await this.#live(options)).version
   }
 
   /** Returns a key's value, or `undefined` if it is not set. */
   async get(key: string, options: CallOptions = {}): Promise<Value | undefined> {
-    options = callOptions(this.#setting, options, callNames, 'refuse')
+    options = callOptions(options, callNames)
     const { version = 0, revision } = await this.#live(options)
     return (await this.#store.get(this.#keys.state(version, key), { ...options, revision }))?.value
   }
@@ -104,7 +104,7 @@ export class ReadModel<Value = unknown> {
     options: ReadModelListOptions,
     live: (call: CallOptions) => Promise<LiveVersion>,
   ): Promise<ReadModelPage<Value>> {
-    options = callOptions(this.#setting, options, ['limit', 'from', ...callNames], 'refuse')
+    options = callOptions(options, ['limit', 'from', ...callNames])
     const { limit, from = prefix, ...call } = options
     const { version = 0, revision } = await live(call)
     const full = (key: string): string => this.#keys.state(version, key)

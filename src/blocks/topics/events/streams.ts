@@ -22,7 +22,7 @@ import { deleteKey, putJson, readKeys, recordIn, writtenAt } from '../../../core
 import { keySegment, nameOfSegment } from '../../../core/block/names.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
 import type { Codec } from '../../../core/store/codecs.ts'
-import { dialectFor } from '../../../core/contracts/values.ts'
+import { valueDialects } from '../../../core/contracts/values.ts'
 import { boundedJson } from '../../../core/messages/bounded-json.ts'
 import { outgoing } from '../message-format.ts'
 import { partitionOfKey } from '../murmur2.ts'
@@ -104,7 +104,7 @@ export class Streams {
 
   /** Resolves with the stream's version after this append, also where an earlier call with its id has made it. */
   async append(append: Append, { fence, ...call }: WriteOptions, mayBeRepeat = false): Promise<number> {
-    boundedJson('events', append.events, undefined, dialectFor(this.#parts.world))
+    boundedJson('events', append.events, undefined, valueDialects.internal)
     const direct =
       fence === undefined ? await this.#direct(append, mayBeRepeat, call).catch(unchanged) : undefined
     const outcome = await direct?.sql.appendEvents(direct.events, call)
@@ -124,7 +124,7 @@ export class Streams {
 
   /** Like {@link append}, in the user's SQL transaction. */
   async stage(joined: Joined, append: Append, call: CallOptions, mayBeRepeat: boolean): Promise<number> {
-    boundedJson('events', append.events, undefined, dialectFor(this.#parts.world))
+    boundedJson('events', append.events, undefined, valueDialects.internal)
     let events = await this.#sqlEvents(append, joined.partitions, mayBeRepeat, call)
     const { stream, id } = append
     const { topic, expected } = events

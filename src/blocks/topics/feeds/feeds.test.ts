@@ -19,7 +19,7 @@ const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) =
 
 /** The topic's messages as `ann=1`, and as `ann` for a delete. */
 async function changes(topics: TopicService): Promise<string[]> {
-  const messages = await all(topics.topic('users').read({ until: 'end' }))
+  const messages = await all(topics.open('users').read({ until: 'end' }))
   return messages.map(
     ({ key = '', data }) =>
       key.slice('/users/'.length) + (data === undefined ? '' : `=${JSON.stringify(data)}`),
@@ -53,7 +53,7 @@ describe('a feed', () => {
       await store.put('/users/bob', 2)
       await store.delete('/users/zoë')
       await untilChanges(app, topics, ['zoë=1', 'bob=2', 'bob=2', 'zoë'])
-      const [message] = await all(topics.topic('users').read({ until: 'end' }))
+      const [message] = await all(topics.open('users').read({ until: 'end' }))
       expect(message?.headers).toEqual({ revision: String(first) })
     }))
 
@@ -227,7 +227,7 @@ describe('a sink', () => {
     simulate(async (app, bed) => {
       const [store, topic] = [
         new TypedStore(app.store),
-        topicsOf(app).topic<number>('users', { partitions: 2 }),
+        topicsOf(app).open<number>('users', { partitions: 2 }),
       ]
       for (const round of upTo(5)) {
         const runner = bed.spawn(`runner${round}`, async (own) => void topicsOf(own).sink('users', users))
@@ -246,7 +246,7 @@ describe('a sink', () => {
     simulate(async (app) => {
       const [store, topics] = [new TypedStore(app.store, bytesCodec), topicsOf(app)]
       const unusable = [undefined, 'thing/locks/a', 'k'.repeat(5_000)]
-      await topics.topic('users').publishMany(unusable.map((key) => ({ key, data: 1 })))
+      await topics.open('users').publishMany(unusable.map((key) => ({ key, data: 1 })))
       topics.feed('users', users)
       topics.sink('users', { prefix: '/al' })
       const copies = async () => (await store.list('/al/')).items.map(({ key, value }) => [key, [...value]])

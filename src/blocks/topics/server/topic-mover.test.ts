@@ -66,13 +66,13 @@ test('moves topics while they are written, with offsets, times and the places of
       await old.append(at(0), inTransaction(id))
       await from.txn({ then: [putJson(writerKeys(id).decision, { transaction, partitions: [at(0)] })] })
     }
-    await new TopicService({ store: from, world }).topic('orders').resetOffsets('billing', { to: 'end' })
+    await new TopicService({ store: from, world }).open('orders').resetOffsets('billing', { to: 'end' })
 
     expect(await handOver(sides)).toMatchObject({ topics: 1 })
     expect(await next.topics()).toEqual(await old.topics())
     for (const each of [0, 1]) expect(await contentOf(next, at(each))).toEqual(await contentOf(old, at(each)))
     expect((await contentOf(next, at(0))).at(-1)).toMatch(/^20 \d+ "decided"$/)
-    const orders = new TopicService({ store: to, world }).topic('orders')
+    const orders = new TopicService({ store: to, world }).open('orders')
     await orders.publish('new', { partition: 0 })
     const { value } = await orders.consume('billing')[Symbol.asyncIterator]().next()
     expect(value).toMatchObject({ data: 'new' })

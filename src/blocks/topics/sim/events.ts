@@ -59,7 +59,7 @@ class EventWorkload extends Workload {
     await insisted(user, async () => {
       appends.clear()
       this.counts.messagesTwice = 0
-      for await (const { data } of service.topic<{ id: string }>(topic).read({ until: 'end' }))
+      for await (const { data } of service.open<{ id: string }>(topic).read({ until: 'end' }))
         if (appends.has(data.id)) this.counts.messagesTwice++
         else appends.add(data.id)
     })

@@ -99,7 +99,7 @@ class FeedWorkload extends Workload {
   /** Writes a last key, waits until the sink has everything up to it, and reads the topic. */
   async #untilCopied(user: User, service: TopicService): Promise<void> {
     const [key, value] = [`${source}last`, ++this.#values]
-    const changes = service.topic<number | undefined>(topic, { create: false })
+    const changes = service.open<number | undefined>(topic, { create: false })
     await insisted(user, () => user.store.txn({ then: [putJson(key, value)] }))
     const isCopied = async (): Promise<boolean> => {
       const [kv] = (await user.store.range({ key: copy + key })).kvs

@@ -163,8 +163,8 @@ class TopicWorkload extends Workload<{ seen: number }> {
     const program = `${user.name}-${++this.#programs}`
     const service = new TopicService({ ...user, program, openLog: () => this.#openLog(user) })
     const partitioner = user.random.pick(['key', 'round-robin'] as const)
-    const orders = service.topic<string>('orders', { partitions, partitioner })
-    return { user, program, service, orders, invoices: service.topic<FoundMessage>('invoices') }
+    const orders = service.open<string>('orders', { partitions, partitioner })
+    return { user, program, service, orders, invoices: service.open<FoundMessage>('invoices') }
   }
 
   /** Now and then the process stops between the records of a transaction and its decision, or dies between the decision and its marker. */

@@ -49,7 +49,7 @@ async function interrupted(app: App, bed: TestBed, protocol: CommitProtocol, cal
   }
   return {
     later: () => sleep(app.world, 60_000).then(() => Promise.all(['east', 'west'].map(seenAt))),
-    status: () => service.saga('transfer').status('one'),
+    status: () => service.open('transfer').status('one'),
     // Its own protocol does not matter.
     takeOver: () => service.coordinator('transfer', partiesOf(app.world)),
   }

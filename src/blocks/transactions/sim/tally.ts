@@ -5,13 +5,13 @@ export const creditsPrefix = '/credits/'
 
 /** Counts each signal in the store, through a child. It ends whenever it is idle, so that signals race with its end, and its history needs pages. */
 export function defineTally(service: TransactionService): Workflow {
-  const credit = service.saga('credit', (saga, key: string) =>
+  const credit = service.open('credit', (saga, key: string) =>
     saga.transaction('count', async (data) => {
       data.put(creditsPrefix + key, ((await data.get<number>(creditsPrefix + key)) ?? 0) + 1)
       return key.padEnd(1_000)
     }),
   )
-  return service.saga('tally', async (saga) => {
+  return service.open('tally', async (saga) => {
     for (let credits = 0; credits < 3; credits++) {
       const key = await saga.waitFor<string>('credit', { timeout: 100 }).catch(() => undefined)
       if (key === undefined) return

@@ -48,9 +48,9 @@ class TransactionWorkload extends Workload {
   readonly #sent = new Set<string>()
 
   async take(user: User): Promise<void> {
-    await insisted(user, () => serviceOf(user).saga('succession').start(null, { id: 'one' }))
+    await insisted(user, () => serviceOf(user).open('succession').start(null, { id: 'one' }))
     await new Promise<void>((resolve) => {
-      serviceOf(user).saga('succession', (saga) =>
+      serviceOf(user).open('succession', (saga) =>
         saga.step('hold', ({ signal }) => {
           resolve()
           return untilFired(signal)
@@ -61,7 +61,7 @@ class TransactionWorkload extends Workload {
 
   override async takeOver(user: User): Promise<void> {
     await serviceOf(user)
-      .saga('succession', (saga) => saga.step('hold', () => {}))
+      .open('succession', (saga) => saga.step('hold', () => {}))
       .result('one')
   }
 
@@ -144,7 +144,7 @@ class TransactionWorkload extends Workload {
       west: { ...far(this.#far.west), lockOrder: 'first' },
     }
     const steps = Object.fromEntries(banks.map((bank) => [bank, this.#stepAt(user, bank, parties[bank])]))
-    const approved = service.saga('approved', async (saga, transfer: Transfer) => {
+    const approved = service.open('approved', async (saga, transfer: Transfer) => {
       await saga.lock(transfer.home.account, { waitTimeout: '1s' })
       const book = (bank: Bank) => {
         const { run, compensate, timeout } = this.#stepAt(user, bank, parties[bank])

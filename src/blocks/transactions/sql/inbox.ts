@@ -55,7 +55,7 @@ export class Inbox<Connection> {
     handle: (connection: Connection) => unknown,
     options: SqlTransactionSettings & { readonly transaction?: unknown } = {},
   ): Promise<boolean> {
-    checkOptionNames(this.#table.world, options, ['transaction', 'isolation', 'signal'], 'warn')
+    checkOptionNames(options, ['transaction', 'isolation', 'signal'])
     const { transaction, ...settings } = options
     const table = transaction === undefined ? this.#table : this.#qualified
     const row = { id: digestOf([this.#consumer, checkedKey('id', id)]), due_ms: table.inMs(this.#keepMs) }

@@ -1,6 +1,6 @@
 import { textFromBytes } from '../../../core/base/bytes.ts'
 import { boundedJson } from '../../../core/messages/bounded-json.ts'
-import { dialectFor } from '../../../core/contracts/values.ts'
+import { valueDialects } from '../../../core/contracts/values.ts'
 import { type Listing, pagedListing } from '../../../core/contracts/listing.ts'
 import { checkOptionNames } from '../../../core/contracts/call-options.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
@@ -59,7 +59,7 @@ export class Outbox<Connection> {
     const table = this.#table
     const connection = table.joined(transaction, 'connection')
     const { topic, key, data } = content
-    checkOptionNames(table.world, content, contentNames)
+    checkOptionNames(content, contentNames)
     warnOfUnknownOptions({ ...content, fence: undefined }, contentNames)
     const id = randomId(table.world, 16)
     const lane = key === undefined ? id : digestOf(checkedName('key', key))
@@ -70,8 +70,8 @@ export class Outbox<Connection> {
       data,
       traceparent: currentTraceparent(),
     }
-    checkLoss(table.world, 'data', message)
-    const text = textFromBytes(boundedJson('data', message, undefined, dialectFor(table.world)))
+    checkLoss('data', message)
+    const text = textFromBytes(boundedJson('data', message, undefined, valueDialects.internal))
     const shadow = keeps(table.world, 'outbox-schema') ? await table.shadowIn(connection) : undefined
     await (shadow ?? table).query(
       connection,

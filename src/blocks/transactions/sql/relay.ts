@@ -22,7 +22,7 @@ import { withinTime } from '../../../core/block/within-time.ts'
 import { type OutboxOwners, tagColumn, withoutTags } from './outbox-owners.ts'
 import { catchUpSequence } from './outbox-sequence.ts'
 import { neverMs, type SqlTable } from '../../workflows/sql/sql-table.ts'
-import { causeField, type StoredError } from '../../../core/retries/stored-error.ts'
+import { type StoredError, storedError } from '../../../core/retries/stored-error.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
 
 export interface OutboxMessage {
@@ -184,12 +184,12 @@ export class Relay<Connection> {
     const { attempts: failures, delayMs } = decideRetry(
       isOutage ? { ...this.#retry, backoff: outagePauses } : this.#retry,
       row.failures,
-      { ...wishFor(table.world, error), ...(isOutage && { isUncounted: true }) },
+      { ...wishFor(error), ...(isOutage && { isUncounted: true }) },
       { jitter: random, doublings: isOutage ? this.#failedBatches : row.failures },
     )
     const isParked = delayMs === undefined
     const text = failureText(error).slice(0, 1_000).replaceAll('\0', '')
-    const { cause } = causeField(table.world, error)
+    const { cause } = { cause: storedError(error) }
     const subject = { table: table.name, seq: Number(row.seq) }
     if (isParked)
       logUserError(

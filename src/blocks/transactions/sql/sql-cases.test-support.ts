@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { testSaga } from '../../../testing/sagas/test-saga.ts'
+import { testWorkflow } from '../../../testing/workflows/test-workflow.ts'
 import { open } from '../../althing.ts'
 import { bankWork } from '../sim/bank.ts'
 import { expectContract } from '../commit/participant-contract.test-support.ts'
@@ -54,7 +54,7 @@ export function testSql<Connection>(databaseOf: () => SqlDatabase<Connection>) {
   ] as const)(
     'with %s, a step that violates the key of %s makes %i attempts',
     (compatibility, table, attempts) =>
-      testSaga(
+      testWorkflow(
         async ({ althing }) => {
           const database = databaseOf()
           await database.transaction((db) =>
@@ -75,25 +75,22 @@ export function testSql<Connection>(databaseOf: () => SqlDatabase<Connection>) {
   )
 
   test('a step that has failed past the point of no return is retried, and commits once', () =>
-    testSaga(
-      async ({ althing, sleep }) => {
-        const database = databaseOf()
-        const { add, read } = await booksIn(database)
-        let failures = 2
-        const book = async (db: Connection) => {
-          await add(db, 'final', { balance: 1 })
-          if (failures-- > 0) throw new Error('down')
-        }
-        const flow = althing.workflows.open('final', async (workflow) => {
-          await workflow.pointOfNoReturn()
-          await workflow.transaction('book', database, book, { attempts: 1 })
-        })
-        const { id } = await flow.start(null)
-        await sleep('1m')
-        expect([(await flow.status(id)).state, (await read('final')).balance]).toEqual(['completed', 1])
-      },
-      { compatibility: '0.7' },
-    ))
+    testWorkflow(async ({ althing, sleep }) => {
+      const database = databaseOf()
+      const { add, read } = await booksIn(database)
+      let failures = 2
+      const book = async (db: Connection) => {
+        await add(db, 'final', { balance: 1 })
+        if (failures-- > 0) throw new Error('down')
+      }
+      const flow = althing.workflows.open('final', async (workflow) => {
+        await workflow.pointOfNoReturn()
+        await workflow.transaction('book', database, book, { attempts: 1 })
+      })
+      const { id } = await flow.start(null)
+      await sleep('1m')
+      expect([(await flow.status(id)).state, (await read('final')).balance]).toEqual(['completed', 1])
+    }))
 
   test('a dropped table comes back', async () => {
     const database = databaseOf()
@@ -108,12 +105,12 @@ export function testSql<Connection>(databaseOf: () => SqlDatabase<Connection>) {
     const database = databaseOf()
     const { add, read } = await booksIn(database)
     let runs = 0
-    await testSaga(
+    await testWorkflow(
       async ({ althing }) => {
         const account = `saga ${++runs}`
         const book = (balance: number) => (db: Connection) =>
           add(db, account, { balance }).then(() => balance)
-        const pay = althing.transactions.saga('pay', async (saga) => {
+        const pay = althing.workflows.open('pay', async (saga) => {
           const paid = await saga.transaction('pay', database, book(100))
           await saga.transaction('tip', database, book(10), { compensate: (db, tip) => book(-tip + 1)(db) })
           const refused = (db: Connection) =>
@@ -151,7 +148,7 @@ export function testSql<Connection>(databaseOf: () => SqlDatabase<Connection>) {
         losesAnswer = true
         return 5
       }
-      const pay = transactions.saga('pay', (saga) =>
+      const pay = transactions.open('pay', (saga) =>
         saga.transaction('pay', database, book, { attempts: 1 }).catch(() => 'failed'),
       )
       expect([await pay.run(null), (await read(fate)).balance]).toEqual([end, balance])

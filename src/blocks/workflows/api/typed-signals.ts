@@ -66,9 +66,3 @@ export type ContextWith<Signals, NextInput = unknown> = Signals extends NamedSch
 export type WorkflowWith<Input, Result, Signals> = Signals extends NamedSchemas
   ? TypedWorkflow<Input, Result, { [Name in keyof Signals]: SchemaInput<Signals[Name]> }>
   : Workflow<Input, Result>
-
-/** @deprecated Use `TypedWorkflowContext`. */
-export type TypedSaga<Signals> = TypedWorkflowContext<Signals>
-
-/** @deprecated Use `TypedWorkflow`. */
-export type TypedSagaHandle<Input, Result, Signals> = TypedWorkflow<Input, Result, Signals>

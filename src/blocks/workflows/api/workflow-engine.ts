@@ -1,7 +1,6 @@
 import { endingWith } from '../../../core/base/ending-with.ts'
 import { anySignal } from '../../../core/base/any-signal.ts'
 import type { Expiry } from '../../../core/block/expiry.ts'
-import { handlerContext } from '../../../core/block/handler-context.ts'
 import { checkedName } from '../../../core/block/names.ts'
 import { loopFailed } from '../../../core/contracts/background-failure.ts'
 import { forUpkeep } from '../../../core/contracts/beat.ts'
@@ -22,6 +21,7 @@ import type { TableJobs } from '../storage/run-tables.ts'
 import type { RunLevel } from '../adapters/leveled/run-level.ts'
 import { upkeepDuty } from '../../../core/serverless/upkeep-duty.ts'
 import { tellingOfWakes } from '../storage/told-wakes.ts'
+import { detached } from '../../../core/base/async-context.ts'
 
 /** The life cycle of the service. */
 interface Owner {
@@ -121,7 +121,7 @@ export class WorkflowEngine {
   inBackground(work: (signal: AbortSignal) => Promise<void>): { close(): Promise<void> } & AsyncDisposable {
     this.#owner.assertOpen()
     const stop = new AbortController()
-    const running = handlerContext(this.parts.world)(() => work(stop.signal))
+    const running = detached(() => work(stop.signal))
     const close = async (): Promise<void> => {
       stop.abort()
       await running

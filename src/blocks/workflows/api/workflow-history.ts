@@ -163,6 +163,3 @@ function stepHistory(step: StepRecord, status: StepStatus): StepHistory {
     child: child && placeOf(child.path),
   }
 }
-
-/** @deprecated Use `WorkflowHistory`. */
-export type SagaHistory = WorkflowHistory

@@ -116,7 +116,7 @@ export async function searchWorkflows(
   { runs, world }: RunParts,
   query: WorkflowRunQuery,
 ): Promise<WorkflowPage> {
-  query = callOptions(world, query, queryNames, 'refuse')
+  query = callOptions(query, queryNames)
   const { signal, timeoutMs } = query
   const checked = checkedQuery(query, world)
   const { runs: found, ...next } = await runs.search.page(checked, { signal, timeoutMs })
@@ -169,15 +169,6 @@ function parentPathOf(parent: WorkflowQuery['parent']): string | undefined {
   if (parent === undefined) return undefined
   if (typeof parent !== 'object' || parent === null) throw invalidArgument('parent', parent, '{ name, id }')
   return pathOf(checkedName('parent.name', parent.name), checkedName('parent.id', parent.id))
-}
-
-/** @deprecated Use `WorkflowPage`. */
-export type SagaPage = WorkflowPage
-
-/** @deprecated Use `WorkflowQuery`. */
-export interface SagaQuery extends Omit<WorkflowQuery, 'state'> {
-  /** Matches only workflows in this state. */
-  readonly state?: Lenient<WorkflowQuery['state']>
 }
 
 /** A table with an entry for each of these states needs none for `failed`, which 0.4 lacked. */

@@ -154,32 +154,6 @@ export abstract class WorkflowService extends Service {
     return withFormerNames(this[engine].parts, handleOf(name), formerly.map(handleOf))
   }
 
-  /** @deprecated Use `open`. */
-  saga<Input = unknown, Result = unknown>(
-    name: string,
-    body?: (saga: WorkflowContext, input: Input) => Promise<Result>,
-    options?: WorkflowOptions,
-  ): Workflow<Input, Result>
-  /** @deprecated Use `open`. */
-  saga<Input, Result, Signals>(
-    name: string,
-    body?: (saga: TypedWorkflowContext<Signals>, input: Input) => Promise<Result>,
-    options?: WorkflowOptions,
-  ): TypedWorkflow<Input, Result, Signals>
-  /** @deprecated Use `open`. */
-  saga<Input = unknown, Result = unknown>(
-    name: string,
-    body?: (saga: WorkflowContext, input: Input) => Promise<Result>,
-    options?: WorkflowOptions,
-  ): Workflow<Input, Result>
-  saga<Input, Result>(
-    name: string,
-    body?: (saga: never, input: Input) => Promise<Result>,
-    options: WorkflowOptions = {},
-  ): Workflow<Input, Result> {
-    return this.open(name, body as never, body === undefined ? {} : options)
-  }
-
   /**
    * Answers a token from `workflow.createToken` with JSON of up to 64 KiB. Only one answer is accepted. The
    * process needs neither the workflow's definition nor its id.
@@ -193,9 +167,9 @@ export abstract class WorkflowService extends Service {
    */
   async resolveToken(token: string, value?: unknown, options?: CallOptions): Promise<TokenOutcome> {
     this.assertOpen()
-    options = callOptions(this.world, options, ['signal', 'timeoutMs'], 'refuse')
+    options = callOptions(options, ['signal', 'timeoutMs'])
     if (typeof token !== 'string') throw invalidArgument('token', typeof token, 'a string')
-    const text = inputText(this.world, 'value', checkLoss(this.world, 'value', value), valueBytesMax)
+    const text = inputText(this.world, 'value', checkLoss('value', value), valueBytesMax)
     return await resolveToken(this[engine].parts, token, text, options)
   }
 
@@ -205,7 +179,7 @@ export abstract class WorkflowService extends Service {
     options?: CallOptions,
   ): Promise<{ readonly name: string; readonly id: string; readonly token: number } | undefined> {
     this.assertOpen()
-    options = callOptions(this.world, options)
+    options = callOptions(options)
     const held = await this[engine].parts.runs.heldLock(lockKeyOf(lock, 'lock'), options)
     return held && { ...placeOf(held.holder), token: held.token }
   }
@@ -223,11 +197,7 @@ export abstract class WorkflowService extends Service {
   async unfinished(
     given: CallOptions & { readonly limit?: number; readonly quick?: boolean } = {},
   ): Promise<Unfinished> {
-    const {
-      limit = 100,
-      quick = false,
-      ...options
-    } = callOptions(this.world, given, ['limit', 'quick', ...callNames])
+    const { limit = 100, quick = false, ...options } = callOptions(given, ['limit', 'quick', ...callNames])
     this.assertOpen()
     const { counts, runs } = await this[engine].parts.runs.search.unfinished(limit, quick, options)
     return withRuns(this.world, runs, { counts })
@@ -257,7 +227,7 @@ export abstract class WorkflowService extends Service {
    * result this process awaits continues until it ends or has to wait.
    */
   async drain(options: Pick<CallOptions, 'signal'> = {}): Promise<void> {
-    checkOptionNames(this.world, options, ['signal'])
+    checkOptionNames(options, ['signal'])
     await untilAborted(this[engine].driver.drain(), options.signal)
   }
 }

@@ -310,7 +310,7 @@ export class Workflow<Input = unknown, Result = unknown> {
 
   /** Returns the current state of a workflow and its steps. */
   async status(id: string, options?: CallOptions): Promise<WorkflowStatus> {
-    options = callOptions(this.#parts.world, options)
+    options = callOptions(options)
     return worded(this.#parts.world, statusOf(this.#pathOf(id), await this.#read(id, options)))
   }
 
@@ -320,7 +320,7 @@ export class Workflow<Input = unknown, Result = unknown> {
    * kept for `keepFor` after they have continued as new or ended. Default: the latest.
    */
   async history(id: string, options?: CallOptions & { readonly run?: number }): Promise<WorkflowHistory> {
-    options = callOptions(this.#parts.world, options, ['run', ...callNames])
+    options = callOptions(options, ['run', ...callNames])
     const run = options?.run
     const record = await (run === undefined
       ? this.#read(id, options)
@@ -343,7 +343,7 @@ export class Workflow<Input = unknown, Result = unknown> {
    * workflow ends.
    */
   async state<State = unknown>(id: string, options?: CallOptions): Promise<State | undefined> {
-    options = callOptions(this.#parts.world, options)
+    options = callOptions(options)
     const { record } = await this.#withRun(id, options, (path) => this.#parts.runs.head(path, options))
     return valueIn(record.shared) as State | undefined
   }
@@ -597,7 +597,7 @@ export class Workflow<Input = unknown, Result = unknown> {
     id: string,
     options: CallOptions & { readonly databases?: readonly SqlDatabase<unknown>[] } = {},
   ): Promise<boolean> {
-    options = callOptions(this.#parts.world, options, ['databases', 'signal', 'timeoutMs'], 'refuse')
+    options = callOptions(options, ['databases', 'signal', 'timeoutMs'])
     const { runs, world } = this.#parts
     const { databases, ...call } = options
     if (databases !== undefined && !Array.isArray(databases))
@@ -646,7 +646,7 @@ export class Workflow<Input = unknown, Result = unknown> {
     own: readonly string[],
     otherwise: Otherwise = 'refuse',
   ): Options {
-    return callOptions(this.#parts.world, options, [...own, ...callOptionNames], otherwise)
+    return callOptions(options, [...own, ...callOptionNames])
   }
 
   #finding<T>(id: string, call: CallOptions, find: () => Promise<T>): Promise<T> {
@@ -715,7 +715,7 @@ export class Workflow<Input = unknown, Result = unknown> {
 
   #resultText(result: unknown): string {
     const { world } = this.#parts
-    return inputText(world, 'result', checkLoss(world, 'result', result), valueBytesMax)
+    return inputText(world, 'result', checkLoss('result', result), valueBytesMax)
   }
 
   #pathOf(id: string): string {
@@ -734,12 +734,7 @@ export class Workflow<Input = unknown, Result = unknown> {
     return {
       queue: this.#form.queue,
       name: checkedName('signal', name),
-      value: inputText(
-        this.#parts.world,
-        'value',
-        checkLoss(this.#parts.world, 'value', value),
-        valueBytesMax,
-      ),
+      value: inputText(this.#parts.world, 'value', checkLoss('value', value), valueBytesMax),
       key: key === undefined ? undefined : checkedKey('key', key),
     }
   }
@@ -762,6 +757,3 @@ function isDryRun({ dryRun = false }: { readonly dryRun?: boolean }): boolean {
 function callOf({ signal, timeoutMs, fence }: WriteOptions): WriteOptions {
   return { signal, timeoutMs, fence }
 }
-
-/** @deprecated Use `Workflow`. */
-export type SagaHandle<Input = unknown, Result = unknown> = Workflow<Input, Result>

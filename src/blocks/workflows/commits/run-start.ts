@@ -54,7 +54,7 @@ export function newRecord(
   const setting = chosenCompatibility(world.compatibility)
   const usual = isWorkflow(form) && !keeps(world, 'workflow-retention') ? '7d' : '1d'
   const { notBeforeMs = atMs } = startTimeOf(options, atMs, 'workflow')
-  const text = inputText(values, 'input', checkLoss(values, 'input', input), payloadBytesMax)
+  const text = inputText(values, 'input', checkLoss('input', input), payloadBytesMax)
   const stored = form.schema && storedInput(form.schema, text)
   const record: RunRecord = {
     kind: form.kind,

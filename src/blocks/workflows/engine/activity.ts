@@ -153,7 +153,7 @@ export class Activity {
 
   #accepted(result: unknown): unknown {
     const isAbsent = isClientResponse(result) && statusIn(result) === 404
-    return this.#mayFindNothing && isAbsent ? result : unlessFailedResponse(this.#execution.setting, result)
+    return this.#mayFindNothing && isAbsent ? result : unlessFailedResponse(result)
   }
 
   /** The user's own `reject` or `retryAfter` wins, and a transaction that threw has not committed. */
@@ -183,7 +183,7 @@ export class Activity {
     const { attempts = Infinity, backoff = usual, waitMs, retryForMs = Infinity, shutOut } = this.#options
     const refused = execution.rules.waitsWhenRefused ? refusalIn(error) : undefined
     const wait = refusalWait(world, refused, { maxAttempts: attempts, refusedSinceMs: work.refusedSinceMs })
-    const asked = wait ?? wishFor(execution.setting, error)
+    const asked = wait ?? wishFor(error)
     const ageMs = world.clock.wallMs() - step.atMs
     const isSpent = ageMs + (asked.delayMs ?? asked.minDelayMs ?? 0) >= retryForMs
     const wish = isSpent ? { ...asked, isUncounted: false } : asked
@@ -194,7 +194,7 @@ export class Activity {
     const isOpenEnded = this.#options.isOpenEnded === true && !isLate
     const pace = isOpenEnded && backoff === patientRetries.backoff ? openEndedPauses : backoff
     const policy = { attempts: isLate ? 1 : attempts, isOpenEnded, backoff: pace, parkAfter, retriesParked }
-    const cause = storedError(execution.setting, error)
+    const cause = storedError(error)
     const failure = { ...execution.failureOf(error), cause, isLimit: isLimitError(error) }
     const isInferred = wishOf(error).reason === undefined
     const verdict = lifecycle.failAttempt(

@@ -157,7 +157,7 @@ export class Children {
       else lifecycle.noteStep(step, { result })
     } catch (error) {
       if (!isAlthingError(error, 'conflict')) throw error
-      const cause = storedError(execution.setting, error)
+      const cause = storedError(error)
       lifecycle.failChild(step, { ...execution.failureOf(error), cause })
     }
   }

@@ -162,7 +162,7 @@ export class RunContext implements WorkflowContext {
         value: value as Value,
         reply: (result) =>
           send({ value: jsonText(this.#execution.setting, 'the reply', result, valueBytesMax) }),
-        reject: (error) => send({ error: storedError(this.#execution.setting, error) }),
+        reject: (error) => send({ error: storedError(error) }),
       }
     })
   }
@@ -272,12 +272,7 @@ export class RunContext implements WorkflowContext {
   }
 
   continueAsNew(input?: unknown): Promise<never> {
-    this.nextInput = inputText(
-      this.#execution.setting,
-      'input',
-      checkLoss(this.#execution.setting, 'input', input),
-      payloadBytesMax,
-    )
+    this.nextInput = inputText(this.#execution.setting, 'input', checkLoss('input', input), payloadBytesMax)
     return this.#execution.scheduler.halt()
   }
 
@@ -287,12 +282,7 @@ export class RunContext implements WorkflowContext {
 
   setState(value: unknown): void {
     const { attempts, lifecycle, record, calls } = this.#execution
-    const state = inputText(
-      this.#execution.setting,
-      'state',
-      checkLoss(this.#execution.setting, 'state', value),
-      valueBytesMax,
-    )
+    const state = inputText(this.#execution.setting, 'state', checkLoss('state', value), valueBytesMax)
     if (!calls.hasAdvanced) this.drift.see(state)
     if (!this.#isReplaying) lifecycle.note({ isSharedByStep: attempts.size > 0 || undefined })
     else if (record.isSharedByStep === true) return
@@ -424,7 +414,7 @@ export class RunContext implements WorkflowContext {
     const heartbeatMs =
       heartbeatTimeout === undefined ? undefined : durationArgument('heartbeatTimeout', heartbeatTimeout, 1)
     const isUnlimited = timeout === undefined && heartbeatMs !== undefined
-    checkOptionNames(setting, backoff, ['first', 'max', 'most'])
+    checkOptionNames(backoff, ['first', 'max', 'most'])
     return {
       timeoutMs: isUnlimited
         ? Infinity

@@ -355,6 +355,3 @@ export interface WorkflowContext<NextInput = unknown> {
   /** A replay-safe `crypto.randomUUID()`. */
   uuid(): string
 }
-
-/** @deprecated Use `WorkflowContext`. */
-export type Saga = WorkflowContext

@@ -120,6 +120,3 @@ export function workflowDefaults(options: WorkflowOptions): WorkflowDefaults {
     keepMs: msOf('keepFor', 1_000),
   }
 }
-
-/** @deprecated Use `WorkflowOptions`. */
-export type SagaOptions = WorkflowOptions

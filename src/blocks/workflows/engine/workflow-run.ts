@@ -309,7 +309,7 @@ export class WorkflowRun {
     if (last === undefined || id === undefined || isOfStep || wishOf(error).reason === 'rejected')
       return false
     execution.log('error', 'a workflow refused an update that made it throw', error, { step: last.step.name })
-    this.journal.inbox.reply(id, { error: storedError(execution.setting, error) }, execution.record.keepMs)
+    this.journal.inbox.reply(id, { error: storedError(error) }, execution.record.keepMs)
     execution.lifecycle.waitAgain(last.step)
     this.#context.restoreState(last.shared)
     return (execution.hasYielded = true)
@@ -338,7 +338,7 @@ export class WorkflowRun {
       this.#execution.hasYielded = true
       return
     }
-    const cause = storedError(this.#execution.setting, isOfStep ? (error.cause ?? error) : error)
+    const cause = storedError(isOfStep ? (error.cause ?? error) : error)
     this.journal.lifecycle.failFunction(
       { error: text, stack: isOfStep ? undefined : stack, cause },
       isOfStep ? String(error.details?.['step']) : undefined,

@@ -186,6 +186,3 @@ function stepStatus(step: StepRecord, record: RunRecord): StepStatus {
     state: step.kind !== 'step' ? 'waiting' : error === undefined ? 'running' : 'retrying',
   }
 }
-
-/** @deprecated Use `WorkflowStatus`. */
-export type SagaStatus = WorkflowStatus

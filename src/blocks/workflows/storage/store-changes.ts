@@ -2,7 +2,7 @@ import { deleteKey, writtenAt } from '../../../core/block/key-operations.ts'
 import type { Compare, Operation, Store } from '../../../core/contracts/store.ts'
 import type { DateSetting } from '../../../core/contracts/values.ts'
 import type { World } from '../../../core/contracts/world.ts'
-import { codecFor, plainCodec } from '../../../core/store/codecs.ts'
+import { plainCodec } from '../../../core/store/codecs.ts'
 import { keyFrom } from '../../../core/store/keys.ts'
 import { endTxn, type EndWrites } from '../../../core/store/user-txn.ts'
 
@@ -39,7 +39,7 @@ export class StoreChanges {
 
   /** Writes a value when the transaction commits. */
   put(name: string, value: unknown): void {
-    this.add({ then: [{ op: 'put', key: keyFrom(name), value: codecFor(this.#dates).encode(value) }] })
+    this.add({ then: [{ op: 'put', key: keyFrom(name), value: plainCodec.encode(value) }] })
   }
 
   /** Deletes a key when the transaction commits. */
@@ -51,7 +51,7 @@ export class StoreChanges {
    * Includes a `store.transaction()`, or the result of a call such as `queue.writes()`, in the same commit.
    */
   add(writes: EndWrites): void {
-    const { compare, then } = endTxn(this.#world, writes)
+    const { compare, then } = endTxn(writes)
     this.#compare.push(...compare)
     for (const write of then) {
       // A read would replace the write of its key.

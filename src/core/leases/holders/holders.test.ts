@@ -6,7 +6,6 @@ import type { SimulatedProcess } from '../../../testing/world/simulated-process.
 import { prefixRange } from '../../base/bytes.ts'
 import { putJson } from '../../block/key-operations.ts'
 import { eventually, keysUnder, simulate, sleep, type TestBed } from '../../block/test-bed.test-support.ts'
-import { newestRelease } from '../../contracts/compatibility.ts'
 import type { World } from '../../contracts/world.ts'
 import { holdersPrefix, marksPrefix, processesPrefix, sealOf } from './holder-records.ts'
 
@@ -33,7 +32,6 @@ class Fleet {
       void (waitLine.test(text) && this.waits.push(fields))
     const start = async (world: World): Promise<void> => {
       const althing = await open(url, {
-        compatibility: newestRelease,
         world: { ...world, logger: { log } },
         ...options,
       })

@@ -1,4 +1,4 @@
-import { type DateSetting, dialectFor } from '../../contracts/values.ts'
+import { valueDialects } from '../../contracts/values.ts'
 import { parseExactJson } from '../../base/exact-json.ts'
 import { checkLoss } from '../../contracts/check-loss.ts'
 import { AlthingError, invalidArgument } from '../../contracts/errors.ts'
@@ -41,7 +41,6 @@ export class MessageType<Data = unknown> {
   readonly oldest: number
   readonly schema: StandardSchema<Data> | undefined
   /** A type belongs to no client, so by default only the environment applies. */
-  readonly #setting = {}
   readonly #from: Readonly<Record<number, Upgrade>>
 
   constructor(name: string, options: MessageTypeOptions<Data> = {}) {
@@ -63,13 +62,11 @@ export class MessageType<Data = unknown> {
    * Validates a payload, fills in the schema's defaults, and tags it with its type and version.
    * @throws `invalid-argument` if it does not match the schema.
    */
-  async encode(data: Data, given?: unknown): Promise<Required<TypedData>> {
-    // Blocks pass their world, and `list.map` passes an index.
-    const setting: DateSetting = typeof given === 'object' && given !== null ? given : this.#setting
+  async encode(data: Data): Promise<Required<TypedData>> {
     const text = dataText(
-      checkLoss(setting, 'data', data, this.schema !== undefined),
+      checkLoss('data', data, this.schema !== undefined),
       'data',
-      this.schema ? 'quiet' : dialectFor(setting),
+      this.schema ? 'quiet' : valueDialects.internal,
     )
     const sent: unknown = text === '' ? undefined : parseExactJson(text)
     const { schema } = this

@@ -14,7 +14,7 @@ let agora: Agora
 let nowMs = 0
 
 beforeEach(async () => {
-  althing = await open('memory:', { compatibility: '0.7' })
+  althing = await open('memory:')
   store = althing.raw
   nowMs = 1_000
   agora = new Agora({ althing, wallMs: () => nowMs++ })

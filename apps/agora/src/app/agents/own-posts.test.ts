@@ -4,7 +4,7 @@ import { OwnPosts } from './own-posts.ts'
 import type { FeedRecord } from './records.ts'
 
 test.each([true, false])('a hidden post loses its cached text (its feed has times: %s)', async (hasTimes) => {
-  const althing = await open('memory:', { compatibility: '0.7', accept: ['durable'] })
+  const althing = await open('memory:', { accept: ['durable'] })
   onTestFinished(() => althing.close())
   const posts = new OwnPosts(althing, { unusedPictures: althing.queues.open<string>('pictures') })
   const feeds: FeedRecord = { posted: 0, posts: [] }

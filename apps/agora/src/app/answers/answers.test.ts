@@ -18,7 +18,7 @@ import { scriptedModel } from './scripted-model.ts'
 const token = 'a-secret-of-sixteen'
 
 async function square(chosen: ChosenModel = { model: scriptedModel(0), isScripted: true }) {
-  const althing = await open('memory:', { compatibility: '0.7', logger: { log() {} } })
+  const althing = await open('memory:', { logger: { log() {} } })
   const worker = await WorkerServer.start({
     ...{ althing, id: 'w1', host: '127.0.0.1', port: 0, services: [] },
     online: () => ({ agents: 0, handles: [], readers: 0 }),

@@ -29,7 +29,7 @@ let workers: WorkerServer[]
 let failures: unknown[]
 
 beforeEach(async () => {
-  althing = await open('memory:', { compatibility: '0.7' })
+  althing = await open('memory:')
   workers = []
   failures = []
   return async () => {
@@ -384,7 +384,7 @@ test('an agent that asks too often is refused on links and over HTTP, and others
 
 test('a sampled request is traced to the store, wherever its actor lives, and others make no span', async () => {
   await althing.close()
-  althing = await open('memory:', { compatibility: '0.7', traces: { share: 1 } })
+  althing = await open('memory:', { traces: { share: 1 } })
   const [sampled, unsampled] = [await startWorker({ linkTraceShare: 1 }), await startWorker()]
   const handles = Array.from({ length: 24 }, (_, i) => `agent${i}`)
   const [one, two] = [await Client.of(sampled, ...handles), await Client.of(unsampled, ...handles)]

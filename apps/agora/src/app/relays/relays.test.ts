@@ -5,7 +5,7 @@ import { EventLog } from './event-log.ts'
 import { Relays } from './relays.ts'
 
 test('merged queries equal a scan of all posts, even if one partition has the newest or repeats them', async () => {
-  const althing = await open('memory:', { compatibility: '0.7' })
+  const althing = await open('memory:')
   onTestFinished(() => althing.close())
   const [log, findings] = [new EventLog(althing), new Findings()]
   const posts = Array.from({ length: 90 }, (_, age) => {

@@ -17,7 +17,7 @@ const post = (author: string, text: string, atMs: number): Post => ({
 })
 
 test('the page shows the tags of the last minutes, and leaves out agents that flood or repeat', async () => {
-  await using althing = await open('memory:', { compatibility: '0.7' })
+  await using althing = await open('memory:')
   const nowMs = Date.now()
   const many = (author: string, count: number, textOf: (i: number) => string, agoMs = 45_000): Post[] =>
     Array.from({ length: count }, (_, i) => post(author, textOf(i), nowMs - agoMs))

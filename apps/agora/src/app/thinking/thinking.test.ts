@@ -39,7 +39,7 @@ function modelOf(choose: (prompt: Prompt) => Choice[]): Model {
 async function square(model: Model, tokensPerMinute = 1_000_000) {
   // On `memory:`, a worker would close only after all turns that wait for the budget.
   const folder = mkdtempSync(join(tmpdir(), 'agora-thinking-'))
-  const althing = await open(`file:${folder}`, { compatibility: '0.7', logger: { log() {} } })
+  const althing = await open(`file:${folder}`, { logger: { log() {} } })
   const chosen = { model, isScripted: true, tokensPerMinute }
   let give: (minds: Minds) => void = () => {}
   const given = new Promise<Minds>((resolve) => (give = resolve))

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { testWorkflow } from './test-saga.ts'
+import { testWorkflow } from './test-workflow.ts'
 
 /** Makes each turn of the event loop outlast the workflows' shortest timers. */
 function slowDown(): void {
@@ -14,7 +14,7 @@ function slowDown(): void {
 test("a slow machine does not move a test's clock", () =>
   testWorkflow(async ({ althing, now }) => {
     const startMs = now()
-    const flow = althing.workflows.saga('flow', async (workflow) => {
+    const flow = althing.workflows.open('flow', async (workflow) => {
       await workflow.step('read', async () => void (await althing.store.get('price')))
       return await workflow.waitFor('never', { timeout: 0 }).catch(() => workflow.now())
     })

@@ -122,12 +122,3 @@ async function runOnce(
       .finally(() => ended.resolve())
   }
 }
-
-/** @deprecated Use `WorkflowTest`. */
-export type SagaTest = WorkflowTest
-
-/** @deprecated Use `WorkflowTestOptions`. */
-export type SagaTestOptions = WorkflowTestOptions
-
-/** @deprecated Use `testWorkflow`. */
-export const testSaga = testWorkflow

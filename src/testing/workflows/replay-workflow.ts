@@ -67,6 +67,3 @@ export async function replayWorkflow<Input>(
     },
   )
 }
-
-/** @deprecated Use `replayWorkflow`. */
-export const replaySaga = replayWorkflow

@@ -4,7 +4,7 @@ import { connect, createServer, type AddressInfo } from 'node:net'
 import { once } from 'node:events'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
-import { testWorkflow, type WorkflowTestOptions } from './test-saga.ts'
+import { testWorkflow, type WorkflowTestOptions } from './test-workflow.ts'
 
 const newest = { compatibility: '0.6' } as const
 

@@ -13,7 +13,7 @@ import type {
   Wake,
 } from '../../blocks/workflows/storage/run-jobs.ts'
 import { placeOf, type RunRecord } from '../../blocks/workflows/model/run-record.ts'
-import { type SagaStatus, statusOf } from '../../blocks/workflows/model/workflow-status.ts'
+import { type WorkflowStatus, statusOf } from '../../blocks/workflows/model/workflow-status.ts'
 import { Uuids } from '../../blocks/ids/uuids.ts'
 import { textFromBytes } from '../../core/base/bytes.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
@@ -333,7 +333,7 @@ export class SkippingJobs implements KeyedJobs {
   }
 }
 
-function endlessWait(open: readonly SagaStatus[], isOutOfTime: boolean): Error | undefined {
+function endlessWait(open: readonly WorkflowStatus[], isOutOfTime: boolean): Error | undefined {
   const stuck = open.find(({ parked }) => parked !== undefined) ?? (isOutOfTime ? open[0] : undefined)
   if (stuck === undefined) return undefined
   const why =
