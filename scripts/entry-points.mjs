@@ -59,11 +59,6 @@ export const entryPoints = [
   })),
 ]
 
-/** Programs may also load `dist/src/PATH/index.js`. Where the entry is built elsewhere, that file forwards to `target`. */
-export const forwards = Object.entries(entryFolders)
-  .filter(([path, folder]) => path !== folder)
-  .map(([path, folder]) => ({ file: `src/${path}/index`, target: `../${folder}/index.js` }))
-
 /** The `exports` of package.json. */
 export function exportsTable() {
   const rows = entryPoints.map(({ subpath, folder }) => {

@@ -76,26 +76,3 @@ export type { StoredWorkflows } from './blocks/workflows/api/stored-steps.ts'
 export type { Stored } from './core/base/stored.ts'
 export type { Workflow } from './blocks/workflows/api/workflow.ts'
 export type { Ending } from './core/block/owned-work.ts'
-
-export type {
-  /** @deprecated Import it from `althing/contracts`. */
-  BlockAdmin,
-  /** @deprecated Import it from `althing/contracts`. */
-  BlockNodeStatus,
-  /** @deprecated Import it from `althing/contracts`. */
-  BlockRepair,
-  /** @deprecated Import it from `althing/contracts`. */
-  BlockSettings,
-  /** @deprecated Import it from `althing/contracts`. */
-  BlocksStatus,
-  /** @deprecated Import it from `althing/contracts`. */
-  ScrubReport,
-} from './core/contracts/block-admin.ts'
-export type {
-  /** @deprecated Internal. */
-  BorrowedConnection,
-  /** @deprecated Internal. */
-  RenewalSource,
-  /** @deprecated Internal. */
-  RenewalThreadData,
-} from './core/contracts/store.ts'

@@ -1,6 +1,5 @@
 // Runs before each test file. Files may share a worker, so each leaves it as it found it.
 import { afterAll, beforeEach, expect, vi } from 'vitest'
-import { settingNamed } from '../src/core/contracts/compatibility.ts'
 import { forgetWarnings } from '../src/core/contracts/known-options.ts'
 import { testTimeoutMs } from './levels/level.ts'
 import { processorMs } from './levels/processor-time.ts'
@@ -14,9 +13,6 @@ beforeEach(({ task }) => watchForHangs(task.fullName, testTimeoutMs))
 beforeEach(({ task }) => {
   if (task.file.projectName === 'simulation' && task.concurrent !== true) disableStorages()
 })
-
-// Many tests open a store without a setting, and count other warnings. `first-open.processes.test.ts` checks this one.
-Reflect.set(globalThis, settingNamed, true)
 
 const environment = { ...process.env }
 const processorMsBefore = processorMs()

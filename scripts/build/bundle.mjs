@@ -7,7 +7,7 @@ import { build, rolldown } from 'rolldown'
 import { withCheapSpreads } from './cheap-spreads.mjs'
 import { asCommonJs, assertNoCycle, inlineFacades } from './common-js.mjs'
 import { deferredBlocks } from './deferred-blocks.mjs'
-import { entryPoints, forwards } from '../entry-points.mjs'
+import { entryPoints } from '../entry-points.mjs'
 import { withJoinedLiterals } from './joined-literals.mjs'
 import { bundleCommand } from './key-commands.mjs'
 import { leanPackages } from './lean-packages.mjs'
@@ -247,15 +247,6 @@ for (const [ending, format] of [
     platform: 'browser',
     output: { file: inTree(`dist/${client}.${ending}`), format },
   })
-
-for (const { file, target } of forwards) {
-  mkdirSync(path.dirname(inTree('dist', file)), { recursive: true })
-  writeFileSync(inTree('dist', `${file}.js`), `export * from '${target}'\n`)
-  writeFileSync(
-    inTree('dist', `${file}.cjs`),
-    `module.exports = require('${target.replace(/js$/, 'cjs')}')\n`,
-  )
-}
 
 const written = new Set(output.map(({ fileName }) => `dist/${fileName}`))
 for (const file of filesBelow('dist/chunks')) if (!written.has(file)) rmSync(inTree(file))

@@ -2,7 +2,6 @@
 // an entry point are kept. They compile without flags: they ask for Node's types themselves, and suit the oldest target.
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
-import { forwards } from '../entry-points.mjs'
 import { capture } from '../run.mjs'
 import { buildStamp, filesBelow, inTree } from '../tree.mjs'
 
@@ -39,10 +38,6 @@ function reachable() {
     add(entry, '/// <reference types="node" />\n')
     found.set(entry.replace(/ts$/, 'cts'), forRequire)
   }
-  for (const { file, target } of forwards) {
-    found.set(`${file}.d.ts`, `export * from '${target}'\n`)
-    found.set(`${file}.d.cts`, forRequire)
-  }
   return found
 }
 
@@ -56,8 +51,6 @@ function isFresh() {
 
 /** Writes them when there has been a build since the last time. Throws with the compiler's output when it fails. */
 export async function writeDeclarations() {
-  // `npm test` loads this file before it has installed the packages.
-  const { withListOverloads } = await import('./list-overloads.mjs')
   if (isFresh()) return
   const tsc = inTree('node_modules/typescript/bin/tsc')
   const { code, output } = await capture(process.execPath, [tsc, '-p', 'tsconfig.declarations.json'])
@@ -67,6 +60,6 @@ export async function writeDeclarations() {
   for (const file of filesBelow('dist/src')) if (file.endsWith('.d.ts')) rmSync(inTree(file))
   for (const [file, text] of declarations) {
     mkdirSync(path.dirname(inTree('dist', file)), { recursive: true })
-    writeFileSync(inTree('dist', file), withTabs(withListOverloads(text)))
+    writeFileSync(inTree('dist', file), withTabs(text))
   }
 }

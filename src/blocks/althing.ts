@@ -1,10 +1,10 @@
 import type { OpenBlobs } from './files/adapters/public-blobs.ts'
 import { type OwnClient, engineOf } from '../engines/open/own-client.ts'
-import { checkOptionNames, type Setting } from '../core/contracts/call-options.ts'
+import { checkOptionNames } from '../core/contracts/call-options.ts'
 import { hostname } from 'node:os'
 import { applicationLogger } from '../world/application-logger.ts'
 import { ShutdownBudget, type UnfinishedWork } from '../core/block/shutdown-budget.ts'
-import { asBinding, chosenCompatibility, withCompatibility, keeps } from '../core/contracts/compatibility.ts'
+import { refuseOlderSetting } from '../core/contracts/retired-setting.ts'
 import { reportPlaces } from '../core/admission/place-reports.ts'
 import { detached } from '../core/base/async-context.ts'
 import type { Duration } from '../core/base/duration.ts'
@@ -14,8 +14,7 @@ import { durationArgument } from '../core/contracts/duration-argument.ts'
 import { warnOfNoEffect } from '../core/contracts/known-options.ts'
 import type { Store } from '../core/contracts/store.ts'
 import { keepingAlive, untilFired } from '../core/contracts/waiting.ts'
-import type { Compatibility, World } from '../core/contracts/world.ts'
-import type { TypesOfSetting } from './workflows/api/stored-steps.ts'
+import type { World } from '../core/contracts/world.ts'
 import { Service } from '../core/block/service.ts'
 import { AcceptanceNotices } from '../core/block/accepted-weaknesses.ts'
 import type { MasterKey } from '../core/contracts/secret-keys.ts'
@@ -55,11 +54,11 @@ import { checkHomes, type HomePlaces, HomeStores } from '../engines/open/home-st
 import { FailureReports } from '../core/block/failure-reports.ts'
 import { storedStarters, type StoredStarts } from '../core/block/pending-starts.ts'
 import { declared } from './declared.ts'
-import type { Lenient } from '../core/base/lenient.ts'
 import { asCommand } from '../core/contracts/format-level.ts'
 import { healthOf, StoreHealth } from '../core/contracts/store-health.ts'
 import { placeName } from '../core/base/url-text.ts'
 import {
+  asBinding,
   type ServerlessOptions,
   serverlessOf,
   warnOfServerlessHost,
@@ -78,10 +77,8 @@ export interface OpenOptions extends EngineOptions {
   readonly maxStall?: Duration
   /**
    * How long the store may be unreachable, up to an hour, without running jobs, workflow steps and actor methods
-   * being repeated. In return, the work of a lost machine waits a little longer than this: 40 seconds by default with
-   * `compatibility: '0.7'`, and otherwise twice this time plus 5 seconds.
-   * `memory:` and `file:` have no outages, and ignore it. Default: `'30s'` with `compatibility: '0.5'`, where 0
-   * turns it off. Otherwise a few seconds, depending on each block's `ttl`.
+   * being repeated. In return, the work of a lost machine waits a little longer than this: 40 seconds by default.
+   * `memory:` and `file:` have no outages, and ignore it. With 0, each block's `ttl` decides. Default `'30s'`.
    */
   readonly maxOutage?: Duration
   /**
@@ -115,11 +112,6 @@ export interface OpenOptions extends EngineOptions {
   readonly traces?: boolean | TraceOptions
   /** Exports the lines of `althing.logs` to the same destination as traces. Default false. */
   readonly logs?: boolean
-  /**
-   * Whether a `Date` that this process stores comes back as a `Date` rather than as text. Default: true with
-   * `compatibility: '0.5'`. Otherwise false, and true covers only jobs, workflows, actors and `once`.
-   */
-  readonly keepDates?: boolean
   /**
    * For a host that freezes the process between requests. Workflows, queue handlers and schedules are then defined,
    * but run only during {@link Althing.work}, and an idle client sends nothing. `false` says that the process is never
@@ -164,7 +156,6 @@ const optionNames = Object.keys({
   traces: true,
   logs: true,
   logger: true,
-  keepDates: true,
   serverless: true,
   compatibility: true,
 } satisfies Record<keyof OpenOptions, true>)
@@ -186,7 +177,6 @@ type ClientOptions = Pick<
   | 'compatibility'
   | 'homes'
   | 'logger'
-  | 'keepDates'
   | 'serverless'
 > &
   Observers & { pairedLog?: PairedLog; pairedBlobs?: PairedBlobs; url?: string }
@@ -213,50 +203,30 @@ type ClientOptions = Pick<
  * @example
  * ```ts
  * import { open } from 'althing'
- * const althing = await open('file:./data', { compatibility: '0.7' })
+ * const althing = await open('file:./data')
  * await althing.store.put('greeting', 'hello')
  * await althing.close()
  * ```
  */
-export function open<Release extends Compatibility | undefined = undefined, _Target = unknown>(
-  target: string | OwnClient,
-  options?: OpenOptions & { readonly compatibility?: Release },
-): Promise<TypesOfSetting<Release> & Althing>
-// Only overloads with the same type parameters give their parameters' types to a function of `typeof open`.
-/** The same call, with the plain types under any setting. */
-export function open<_Release extends Compatibility | undefined = undefined, _Target = unknown>(
-  target: string | OwnClient,
-  options?: OpenOptions,
-): Promise<Althing>
-/**
- * The same call. A wrapper that takes `Parameters<typeof open>` gets this signature, and may treat the target as a
- * URL or pass a client.
- */
-export function open<_Release extends Compatibility | undefined = undefined, Target = unknown>(
-  target: unknown extends Target ? Lenient<string | OwnClient> : Target & (string | OwnClient),
-  options?: OpenOptions,
-): Promise<Althing>
 export async function open(target: string | OwnClient, options: OpenOptions = {}): Promise<Althing> {
   const { kind, url, source } = engineOf(target, options)
   // Before anything is opened: what is open must be closed by someone.
   maxStallMsOf(options)
-  maxOutageMsOf(settingOf(options), options)
-  chosenCompatibility(options.compatibility)
+  maxOutageMsOf(options)
+  refuseOlderSetting(options.compatibility)
   if (options.accept === undefined) acceptedByEnvironment()
   checkHomes(options.homes)
   const isServerless = serverlessOf(options.serverless) !== undefined
   checkOptionNames(options, optionNames)
   warnOfOtherEngines(kind.schemes[0], options)
   if (options.logger !== undefined) applicationLogger(options.logger)
-  if (typeof (options.keepDates ?? false) !== 'boolean')
-    throw invalidArgument('keepDates', options.keepDates, 'true or false')
   const dry = dryStartKey in options ? undefined : dryStart()
   if (dry !== undefined) {
     dry.opened(typeof target === 'string' ? target : undefined)
     const { silentEngine } = await lateModule(() => import('../engines/open/awaited-store.ts'))
     const { store, world } = silentEngine(options)
-    const { compatibility, keepDates, configKeys, serverless } = options
-    return new Althing(store, world, { compatibility, keepDates, configKeys, serverless, accept: guarantees })
+    const { configKeys, serverless } = options
+    return new Althing(store, world, { configKeys, serverless, accept: guarantees })
   }
   const observers = await observersOf(kind.schemes[0], options)
   const pairedLog = await pairedLogOf(options)
@@ -287,7 +257,7 @@ async function openEngine(
   options: OpenOptions & Pick<World, 'isServerless'>,
 ): Promise<Engine> {
   const engine = await kind.open(url, options, declaredAdapters())
-  if (keeps(settingOf(options), 'run-tables') || asCommand in options) return engine
+  if (asCommand in options) return engine
   await engine.store.control?.beginAtNewestLevel?.().catch(async (error: unknown) => {
     await engine.store.close()
     throw error
@@ -298,7 +268,7 @@ async function openEngine(
 /** A cluster's client needs no help for this, and a local store is never down. */
 function mayStartWithout(scheme: string, options: OpenOptions): boolean {
   const isOutside = !['memory', 'file', 'althing'].includes(scheme)
-  return options.awaitStore === false && isOutside && !keeps(settingOf(options), 'late-store')
+  return options.awaitStore === false && isOutside
 }
 
 /**
@@ -319,9 +289,10 @@ function mayStartWithout(scheme: string, options: OpenOptions): boolean {
  */
 export async function openBlobs(url: string, options: EngineOptions = {}): Promise<OpenBlobs> {
   checkOptionNames(options, optionNames)
+  refuseOlderSetting(options.compatibility)
   const { openOwnBlobs } = await lateModule(() => import('./files/adapters/paired-blobs.ts'))
   const { publicBlobs } = await lateModule(() => import('./files/adapters/public-blobs.ts'))
-  return publicBlobs(settingOf(options), await openOwnBlobs(url, options))
+  return publicBlobs(await openOwnBlobs(url, options))
 }
 
 /** `memory:` stands in for any engine in tests, so it takes their options silently. */
@@ -411,6 +382,7 @@ export class Althing {
   }
 
   constructor(raw: Store, base: World, options: ClientOptions = {}) {
+    refuseOlderSetting(options.compatibility)
     const { pairedLog, pairedBlobs } = options
     const given = applicationWorld(base, options)
     this.raw = raw
@@ -422,7 +394,7 @@ export class Althing {
     const logging = this.#sentLogs === undefined ? given : { ...given, logger: this.#sentLogs }
     const serverless = serverlessOf(options.serverless)
     const shifts = (this.#shifts = serverless && new WorkCalls(logging, serverless.wake))
-    const world = withSettings(shifts ? { ...logging, isServerless: true, shifts } : logging, options)
+    const world = withMaxOutage(shifts ? { ...logging, isServerless: true, shifts } : logging, options)
     this.world = world
     followHealth(raw, world, base, options)
     this.store = new TypedStore(raw, plainCodec, world.clock, world.timers)
@@ -499,7 +471,7 @@ export class Althing {
    * @example
    * ```ts
    * import { open } from 'althing'
-   * const althing = await open('memory:', { compatibility: '0.7', serverless: true })
+   * const althing = await open('memory:', { serverless: true })
    * const { nextDueMs } = await althing.work({ timeout: '50s' })
    * console.log(nextDueMs)
    * await althing.close()
@@ -646,7 +618,7 @@ function followHealth(
   options: OpenOptions & { url?: string },
 ): void {
   const slot = raw.control?.healthSlot
-  if (slot === undefined || keeps(world, 'known-outages')) return
+  if (slot === undefined) return
   const named = { name: placeName(options.url), timeoutMs: timeoutMsOf(options), engineLogger: engine.logger }
   slot.health ??= new StoreHealth(raw, world, named)
   if (slot.whyDown !== undefined) slot.health.startDown(() => slot.whyDown?.error)
@@ -665,49 +637,36 @@ export function clientOn(
   const althing = new Althing(engine.store, engine.world, options)
   const parts = openedStores.get(engine.store)?.parts as BlockParts
   const { store, world, keeper, program } = parts
-  const followsHolders = !keeps(world, 'proof-of-death') && world.isServerless !== true
-  if (followsHolders && scheme !== 'memory' && store.capabilities.sharded !== true)
+  if (world.isServerless !== true && scheme !== 'memory' && store.capabilities.sharded !== true)
     keeper.holders = new Holders({ store, world, program, ownsFolder: scheme === 'file' }, (ttlMs, call) =>
       keeper.keep(ttlMs, call),
     )
   return { althing, parts }
 }
 
-function settingOf({ compatibility, world }: EngineOptions): Setting {
-  return { compatibility: compatibility ?? world?.compatibility }
-}
-
 function withMaxOutage(world: World, options: OpenOptions & { readonly url?: string }): World {
   const isMaxOutageDefault = options.maxOutage === undefined
   if (/^(memory|file):/i.test(options.url ?? '') || (isMaxOutageDefault && world.maxOutageMs !== undefined))
     return world
-  const maxOutageMs = maxOutageMsOf(world, options)
+  const maxOutageMs = maxOutageMsOf(options)
   return maxOutageMs === world.maxOutageMs ? world : { ...world, maxOutageMs, isMaxOutageDefault }
 }
 
-function maxOutageMsOf(setting: Setting, options: OpenOptions): number | undefined {
-  const hasDefault = !keeps(setting, 'max-outage')
-  const { maxOutage = hasDefault ? '30s' : undefined } = options
-  if (maxOutage === undefined || (hasDefault && maxOutage === 0)) return undefined
+function maxOutageMsOf({ maxOutage = '30s' }: OpenOptions): number | undefined {
+  if (maxOutage === 0) return undefined
   const ms = durationArgument('maxOutage', maxOutage, 1_000)
   if (ms > 3_600_000) throw invalidArgument('maxOutage', maxOutage, 'at most 1h')
   return ms
 }
 
 /** A simulated process keeps its own logger, since a real one does real I/O. */
-function applicationWorld(world: World, { logger, keepDates }: OpenOptions): World {
-  const dated = keepDates === undefined ? world : { ...world, keepDates }
+function applicationWorld(world: World, { logger }: OpenOptions): World {
   // Failures are tracked by logger, so the blocks share that of the engine.
   return logger === undefined || logger === Reflect.get(world.logger, 'given') || world.isSimulated === true
-    ? dated
-    : { ...dated, logger: applicationLogger(logger) }
+    ? world
+    : { ...world, logger: applicationLogger(logger) }
 }
 
 function maxStallMsOf({ maxStall }: OpenOptions): number | undefined {
   return maxStall === undefined ? undefined : durationArgument('maxStall', maxStall, 1)
-}
-
-/** The copy that carries `maxOutage` is resolved too, or every job and step would read the environment. */
-function withSettings(world: World, options: OpenOptions & { readonly url?: string }): World {
-  return withCompatibility(withMaxOutage(withCompatibility(world, options), options), options)
 }

@@ -1,8 +1,8 @@
 import type { Duration } from '../core/base/duration.ts'
 import { durationArgument } from '../core/contracts/duration-argument.ts'
-import { keeps } from '../core/contracts/compatibility.ts'
 import { refusal } from '../core/contracts/errors.ts'
 import { pause } from '../core/contracts/waiting.ts'
+import { refuseOlderSetting, type RetiredSetting } from '../core/contracts/retired-setting.ts'
 import type { World } from '../core/contracts/world.ts'
 import { declaredAdapters } from './declared-adapters.ts'
 import type { NatsStoreOptions } from '../engines/nats/nats-options.ts'
@@ -59,17 +59,18 @@ const migrationRetryMs = 10_000
 /**
  * Creates or migrates the tables of the store, queues, topics and blobs. Run it with a privileged role if the
  * application's role cannot change the schema. It rejects like {@link openPostgresStore}.
- * The tables of workflows are included if they exist, or if `world` has `compatibility: '0.7'`. It never
+ * That includes the tables of workflows, if the database's encoding is UTF8. It never
  * raises the store's format level.
  *
  * @param wait How long to keep trying while a dump or a long transaction locks the tables, before rejecting
  * with `timeout`. Without it, optional updates are then left out with a warning.
  */
 export async function migratePostgres(
-  world: World,
+  world: World & RetiredSetting,
   options: PostgresStoreOptions,
   wait?: Duration,
 ): Promise<void> {
+  refuseOlderSetting(world.compatibility)
   const endMs = world.clock.monotonicMs() + durationArgument('wait', wait ?? 0)
   const problem = 'could not finish the migration, because a dump or a long transaction has locked the tables'
   while (!(await tryMigration(world, options))) {
@@ -87,22 +88,25 @@ export async function migratePostgres(
  * Returns the SQL that {@link migratePostgres} would run now, as a script for `psql`, and changes nothing. The
  * script is empty if the schema is up to date.
  */
-export function postgresMigrationSql(world: World, options: PostgresStoreOptions): Promise<string> {
+export async function postgresMigrationSql(
+  world: World & RetiredSetting,
+  options: PostgresStoreOptions,
+): Promise<string> {
+  refuseOlderSetting(world.compatibility)
   const adapters = declaredAdapters()
-  return withPrimary(world, options, async (client, _, place) => {
+  return await withPrimary(world, options, async (client, _, place) => {
     let sql = await pendingSql(client, place, storeSchema)
     for (const block of ['postgresJobSchema', 'postgresLogSchema', 'postgresBlobSchema'] as const)
       if (adapters[block]) sql += await pendingSql(client, place, await adapters[block]())
-    if (adapters.postgresRunSchema && (await wantsRunTables(world, client, place)))
+    if (adapters.postgresRunSchema && (await wantsRunTables(client, place)))
       sql += await pendingSql(client, place, await adapters.postgresRunSchema())
     return sql
   })
 }
 
 /** A store whose level is raised has them. They need the encoding UTF8. */
-async function wantsRunTables(world: World, client: PostgresClient, { schema }: Place): Promise<boolean> {
-  const isWanted = keeps(world, 'run-tables') ? 'false' : `getdatabaseencoding() = 'UTF8'`
-  const text = `select where ${isWanted} or ${hasRelation(schema, 'run_migrations')}`
+async function wantsRunTables(client: PostgresClient, { schema }: Place): Promise<boolean> {
+  const text = `select where getdatabaseencoding() = 'UTF8' or ${hasRelation(schema, 'run_migrations')}`
   return (await client.query({ text })).rows.length > 0
 }
 
@@ -129,7 +133,7 @@ async function tryMigration(world: World, options: PostgresStoreOptions): Promis
     await store.openJobs?.()
     await store.openLog?.()
     await store.openBlobs?.()
-    if (await withPrimary(world, options, (client, _, place) => wantsRunTables(world, client, place)))
+    if (await withPrimary(world, options, (client, _, place) => wantsRunTables(client, place)))
       await (await runFormatOf(store))?.prepare()
     return !migration.wasBlocked
   } finally {

@@ -1,5 +1,4 @@
 import { onTicks } from '../core/contracts/beat.ts'
-import { keeps } from '../core/contracts/compatibility.ts'
 import type { RateLimitOptions } from '../cluster/access/rate-limits.ts'
 import type { NodeLocation } from '../core/contracts/location.ts'
 import type { World } from '../core/contracts/world.ts'
@@ -20,6 +19,7 @@ import { type CertificateVitals, certificateEnds } from './certificate-ends.ts'
 import { storeDirectory } from '../engines/open/data-folder.ts'
 import type { Finding } from './diagnosis/finding.ts'
 import { assertDoorsMayListen, assertMayListen } from './exposure.ts'
+import { refuseOlderSetting } from '../core/contracts/retired-setting.ts'
 import type { DoorTls } from '../compat/endpoints/door-listener.ts'
 import type { DoorAddresses, FrontDoors } from '../compat/endpoints/front-doors.ts'
 import type { HttpTls } from './http-listener.ts'
@@ -101,6 +101,7 @@ export interface NodeServer {
 
 /** Rejects before it has taken any part when an option, the folder or an address is not usable. */
 export async function startNodeServer(options: NodeServerOptions): Promise<NodeServer> {
+  refuseOlderSetting()
   assertReach(options)
   const plugins = await loadPlugins<BackgroundPlugin>(declared('background'))
   const { tls, clusterId } = options
@@ -122,8 +123,7 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
   })
   const prepared = plugins.map((prepare) => prepare(options, given, metrics))
   const { world, recovery } = observe(options, given, vitals, metrics, prepared)
-  const probed = keeps(world, 'health-while-loading') ? undefined : options.http
-  const endProbes = answerProbes(world.timers, recovery, probed, httpTlsOf(options))
+  const endProbes = answerProbes(world.timers, recovery, options.http, httpTlsOf(options))
   const read = (): NodeVitals => ({ ...vitals.read(), heap: heapUse(), recovery: recovery.progress })
   // It loads while the disks work.
   if (options.http !== undefined) void Promise.all([import('./http/http-server.ts'), loadBlockMetrics()])

@@ -86,19 +86,7 @@ export class AgoraProcesses {
         name: numbered('gateway', i, count),
         kind: 'gateway',
         script: commandScript,
-        args: [
-          'gateway',
-          '--url',
-          url,
-          '--service',
-          'agora',
-          '--listen',
-          listen,
-          '--head-sampling',
-          '0.01',
-          '--compatibility',
-          '0.7',
-        ],
+        args: ['gateway', '--url', url, '--service', 'agora', '--listen', listen, '--head-sampling', '0.01'],
       }),
     )
     await Promise.all(started)

@@ -1,7 +1,4 @@
 import type { Command } from 'commander'
-import { findingsByBlock } from '../../server/diagnosis/guarantee-findings.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
-import { acceptedWeaknesses } from '../../core/block/accepted-weaknesses.ts'
 import { open } from '../../blocks/althing.ts'
 import { bySeverity, diagnose } from '../../server/diagnosis/diagnose.ts'
 import { examineServer, lacksStore } from '../../server/diagnosis/examine-server.ts'
@@ -21,7 +18,6 @@ import { formatLevelFindings } from '../../server/diagnosis/format-level-finding
 import { leaderAmong, type MemberAnswer } from '../../server/diagnosis/member-answer.ts'
 import { withContents } from '../../server/diagnosis/space-findings.ts'
 import { workerVersions } from '../../server/diagnosis/process-versions.ts'
-import { settingFindings } from '../../server/diagnosis/setting-findings.ts'
 import { workerFindings } from '../../server/diagnosis/version-findings.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { openedStores } from '../../core/block/opened-store.ts'
@@ -80,7 +76,6 @@ async function examineEngine(world: World, url: string, options: DoctorOptions):
   const ofStore = () =>
     withDesk({ ...options, url }, async (desk) => [
       ...(await examineStore(desk.store, desk.world)),
-      ...(await forScriptsOf04(desk.store, world, options)),
       ...(await orUnchecked('the homes', examineHomes(desk.store, world))),
       ...(await examineWorkers(desk.store)),
       ...(await orUnchecked('the format level', formatLevelFindings(desk))),
@@ -89,18 +84,8 @@ async function examineEngine(world: World, url: string, options: DoctorOptions):
   return bySeverity(await examineServer(url, world, ofStore, { isThorough: true, isOpen: false }))
 }
 
-async function forScriptsOf04(store: Store, world: World, { json }: DoctorOptions): Promise<Finding[]> {
-  if (json !== true || !keeps(world, 'doctor-causes')) return []
-  // Another check reports a store that cannot be read.
-  const accepted = await acceptedWeaknesses(store).catch(() => [])
-  return findingsByBlock(store.capabilities, accepted, world.clock.wallMs())
-}
-
 async function examineWorkers(store: Store): Promise<Finding[]> {
-  const ofVersions = workerVersions(store).then(async (workers) => [
-    ...workerFindings(workers),
-    ...(await orUnchecked('the compatibility settings', settingFindings(store, workers))),
-  ])
+  const ofVersions = workerVersions(store).then(workerFindings)
   return [
     ...(await orUnchecked('the versions of hosts and workers', ofVersions)),
     ...(await orUnchecked('the reports of hosts and workers', processFindings(store))),

@@ -1,5 +1,4 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { checkLocation } from '../../core/contracts/location.ts'
 import { LinkDelays } from '../../cluster/serving/link-delays.ts'
 import type { NodeServer, NodeServerOptions } from '../../server/node-server.ts'
@@ -31,9 +30,6 @@ export const nodeForm = {
   '--endpoint-key <file>': 'private key for --endpoint-cert (PEM)',
   '--endpoint-insecure':
     'let --etcd and --zookeeper serve other machines without a certificate, and while access control is off',
-  '--door-cert <file>': 'older name of --endpoint-cert',
-  '--door-key <file>': 'older name of --endpoint-key',
-  '--door-insecure': 'older name of --endpoint-insecure',
   '--checks <which>': [
     'health checks that this node may run; `all` includes programs, so everyone who may register a service can run programs on this machine',
     'network',
@@ -101,23 +97,11 @@ export async function runNodeServer(
 function doorsFrom(
   given: Typed<typeof nodeForm>,
 ): Pick<NodeServerOptions, 'doors' | 'doorTls' | 'isDoorInsecure'> {
-  const {
-    etcd,
-    zookeeper,
-    doorCert: certFile,
-    doorKey: keyFile,
-    doorInsecure: isDoorInsecure,
-  } = resolveAliases(given, {
-    endpointCert: 'doorCert',
-    endpointKey: 'doorKey',
-    endpointInsecure: 'doorInsecure',
-  })
-  const prefix =
-    (given.doorCert ?? given.doorKey ?? given.doorInsecure) === undefined ? '--endpoint-' : '--door-'
-  const doorTls = certificateFiles(prefix, certFile, keyFile)
+  const { etcd, zookeeper, endpointCert, endpointKey, endpointInsecure: isDoorInsecure } = given
+  const doorTls = certificateFiles('--endpoint-', endpointCert, endpointKey)
   if (etcd === undefined && zookeeper === undefined && (doorTls !== undefined || isDoorInsecure === true)) {
-    const flag = doorTls === undefined ? `${prefix}insecure` : `${prefix}cert`
-    throw invalidArgument(flag, certFile ?? true, 'given together with --etcd or --zookeeper')
+    const flag = doorTls === undefined ? '--endpoint-insecure' : '--endpoint-cert'
+    throw invalidArgument(flag, endpointCert ?? true, 'given together with --etcd or --zookeeper')
   }
   return { doors: { etcd, zookeeper }, doorTls, isDoorInsecure }
 }

@@ -20,7 +20,6 @@ export const storeForm = {
   '--linger <duration>':
     'batch the commits of a busy store at this interval, to save CPU and disk syncs; at most 50ms (default: adapts to the load)',
   '--max-leases <number>': 'maximum number of leases in a store (default: 200000)',
-  '--leases-max <number>': 'older name of --max-leases',
   '--lease-reads <share>':
     'speed up reads by letting the leader answer without a quorum check; the value is the maximum clock drift between nodes, such as 0.1 for 10 %, the same on all nodes (default: off)',
 } as const
@@ -31,10 +30,10 @@ type StoreSettings = Pick<
 >
 
 export function storeFrom(given: Typed<typeof storeForm>): StoreSettings {
-  const { quota, cache, keep, keepRevisions, snapshotEntries, leasesMax, leaseReads, linger } = given
+  const { quota, cache, keep, keepRevisions, snapshotEntries, maxLeases, leaseReads, linger } = given
   const bounds = {
     quotaBytes: quota === undefined ? undefined : quotaSize('--quota', quota),
-    leasesMax: wholeNumber('--leases-max', leasesMax) ?? wholeNumber('--max-leases', given.maxLeases),
+    maxLeases: wholeNumber('--max-leases', maxLeases),
   }
   const cacheBytes = cache === undefined ? undefined : cacheSize(cache)
   const store = { bounds, cacheBytes, keepMs: durationMs('--keep', keep) }

@@ -33,7 +33,7 @@ async function upgrade(options: Typed<typeof takes>): Promise<void> {
   if (url.startsWith('postgres') && lacksStore(await examineServer(url, commandWorld(), async () => [])))
     throw refusal(
       'not-found',
-      "this database has no store to upgrade. A new store begins at the newest format if your application opens it with compatibility: '0.7'",
+      'this database has no store to upgrade. A new store begins at the newest format when your application first opens it',
     )
   const report = await withStore(
     { ...options, url },

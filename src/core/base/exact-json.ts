@@ -12,11 +12,11 @@ import { markedCollection, markedNumber, markOfCollection, markOfItems, markOfNu
  * - `store`: as `shared`, but a number has an exponent, and -0 is kept. Conditions compare these bytes, so they must never change.
  * - `quiet`: as `internal`, for readers that expect a `Date` as text.
  *
- * With `+dates`, the text of a `Date` ends with a space and a tab, and releases before 0.5 read it as text. `internal`, `lossless`
+ * With `+dates`, the text of a `Date` ends with a space and a tab. `internal`, `lossless`
  * and `store` read such a date too, and keep it when they write it back. The same mark follows the `type` of a `Buffer`.
  *
- * With `+types`, a `Map`, `Set` or typed array is a marked array of its items, and a `bigint` of any size is kept. Releases before 0.6
- * read a plain array. Whoever reads dates reads these too, and keeps a collection when it writes it back.
+ * With `+types`, a `Map`, `Set` or typed array is a marked array of its items, and a `bigint` of any size is kept.
+ * Whoever reads dates reads these too, and keeps a collection when it writes it back.
  */
 export type JsonDialect = DateDialect | `${DateDialect}+types`
 export type DateDialect = BaseDialect | `${BaseDialect}+dates` | 'dated' | 'quiet'
@@ -60,7 +60,7 @@ function baseOf(dialect: DateDialect): BaseDialect {
 export interface Misfit {
   /**
    * `converted`: the content survives (`Date`). `lost`: it does not (`Map`, `NaN`). `unwritable`: there is no JSON for it.
-   * `small-bigint`: only Althing's own dialects keep its type, and earlier versions read a number even there.
+   * `small-bigint`: only Althing's own dialects keep its type.
    */
   readonly kind: 'converted' | 'lost' | 'unwritable' | 'small-bigint'
   /** `.orders[3].at` */

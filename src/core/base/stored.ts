@@ -13,7 +13,7 @@ type StoredList<List extends readonly unknown[]> = number extends List['length']
   : { [Index in keyof List]: Item<List[Index]> }
 
 /**
- * A value as it is read back under `compatibility: '0.7'`. Methods are gone, and an object with `toJSON` is replaced
+ * A value as it is read back. Methods are gone, and an object with `toJSON` is replaced
  * by its result. A class's getters are gone too, but TypeScript cannot tell them from fields.
  */
 export type Stored<Value> = unknown extends Value

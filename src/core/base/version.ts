@@ -5,10 +5,8 @@ export const version: string = '0.8.0'
 export interface ProcessRecord {
   /** The name of the process, by default its host and process id. */
   readonly program: string
-  /** The version of Althing that the process runs. Absent before 0.4.0. */
+  /** The version of Althing that the process runs. Absent if it is too old to say. */
   readonly althing?: string | undefined
-  /** Its `compatibility` setting. Absent without one, and before 0.5.0. */
-  readonly compatibility?: string | undefined
 }
 
 /** Returns null if a process is too old to say: up to 0.3.0, nodes reported 0.1.0 and workers nothing. */

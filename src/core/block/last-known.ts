@@ -1,4 +1,3 @@
-import type { World } from '../contracts/world.ts'
 import { isAlthingError } from '../contracts/errors.ts'
 import type { CallOptions, ReadOptions } from '../contracts/store.ts'
 

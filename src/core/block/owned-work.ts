@@ -97,7 +97,5 @@ export function ownershipIn(
   options: { readonly onEnd?: string; readonly [ownedBy]?: Ownership },
 ): Ownership | undefined {
   if (options.onEnd === undefined) return options[ownedBy]
-  // A queue of 0.4 ignored `onEnd`, so a program may keep its own callback there.
-  if (typeof options.onEnd !== 'string' && true === undefined) return undefined
   return { owner: { start: randomId(world), hook: checkedName('onEnd', options.onEnd) } }
 }

@@ -4,12 +4,11 @@ import { refusal } from '../contracts/errors.ts'
 import type { CallOptions } from '../contracts/store.ts'
 import { WaitLimit } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
-import type { Lenient } from '../base/lenient.ts'
 
 /** Options for awaiting a result. They end only the wait, not the work. */
 export interface ResultOptions extends Pick<CallOptions, 'signal'> {
   /** Rejects with `timeout` after this long. Default: no limit. */
-  readonly timeout?: Lenient<Duration>
+  readonly timeout?: Duration | undefined
 }
 
 export async function awaitResult<T>(

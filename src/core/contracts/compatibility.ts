@@ -76,8 +76,7 @@ export function withCompatibility(world: World, { compatibility }: Pick<World, '
 /** On `globalThis`, so that a process that reloads its modules is told only once. */
 export const settingNamed = Symbol.for('althing.settingNamed')
 
-/** In the options of `open`: a binding opens this client, so its user cannot pass a setting. */
-export const asBinding: unique symbol = Symbol('asBinding')
+export { asBinding } from '../serverless/serverless-options.ts'
 
 /** Tells a program without a setting what to add, unless the finding of old data has done so. */
 export function warnOfNoSetting(world: Pick<World, 'compatibility'>): void {

@@ -2,11 +2,6 @@ import type { SealedPart } from './seals.ts'
 import type { Store } from './store.ts'
 import type { HealthSlot } from './store-health.ts'
 
-interface ServerConnections {
-  hold(onChange: (id: string | undefined) => void): () => void
-  find(ids: readonly string[]): Promise<ReadonlyMap<string, string>>
-}
-
 /** What guards and migrations ask of an engine. An engine leaves out the methods that it cannot offer. */
 export interface EngineControl extends Pick<Store, 'incarnation'> {
   /** Present if the engine reports its calls to a view of the store's health. */
@@ -27,8 +22,6 @@ export interface EngineControl extends Pick<Store, 'incarnation'> {
   runFormat?(): Promise<unknown>
   /** Raises the format level of a store that nothing has used yet. */
   beginAtNewestLevel?(): Promise<void>
-  /** @deprecated No engine has it: a lost connection moves no work. */
-  readonly connections?: ServerConnections | undefined
   /** Makes the server refuse writes with this note. Without a note, lifts the seal. Idempotent. */
   seal?(part: SealedPart, note?: string): Promise<unknown>
 }

@@ -35,7 +35,7 @@ export const despiteOutage = { [isAlwaysSent]: true } as CallOptions
 
 const alwaysUp: HealthView = { state: 'up', follow: () => () => {}, refusal: () => undefined }
 
-/** The view of a store. It is always `up` for `memory:` and `file:`, and before `compatibility: '0.6'`. */
+/** The view of a store. It is always `up` for `memory:` and `file:`. */
 export function healthOf(store: Pick<Store, 'control'>): HealthView {
   return store.control?.healthSlot?.health ?? alwaysUp
 }

@@ -8,7 +8,6 @@ import type { Log } from './log.ts'
 import type { PlainKeys } from './plain-keys.ts'
 import type { ShardAdmin } from './shards.ts'
 import type { ThreadEntry } from './world.ts'
-import type { Lenient } from '../base/lenient.ts'
 
 /**
  * The low-level store that every engine implements: revisioned keys, transactions, leases and watches, as in
@@ -82,10 +81,6 @@ export interface Store {
   incarnation?(): Promise<{ readonly copy?: string | undefined; readonly mayHaveLostWrites: boolean }>
   /** @internal */
   readonly control?: EngineControl | undefined
-  /** @internal @deprecated Use `control`. */
-  serverRuns?(): Promise<readonly string[]>
-  /** @internal @deprecated Use `control`. */
-  protectTokens?(): void
   /** Opens a client for topics, if the engine stores them. Close it before the store. */
   openLog?(): Promise<Log>
   /** Opens a client for jobs, if the engine has native queues. Close it before the store. */
@@ -201,8 +196,8 @@ export interface CallOptions {
   /** Cancels the wait. The call then rejects with `aborted`. */
   readonly signal?: AbortSignal
   /** How long the call may take before it rejects with `timeout`. The store's default is `'5s'`. */
-  readonly timeout?: Lenient<Duration>
-  /** @deprecated Use `timeout`. */
+  readonly timeout?: Duration | undefined
+  /** @internal `timeout` once it is resolved, as the engines take it. */
   readonly timeoutMs?: number
 }
 
@@ -284,8 +279,8 @@ export interface ReadOptions extends ReplicaOptions {
    * The maximum staleness of an `eventual` read. The result includes every write
    * acknowledged longer ago than this. Default: no limit.
    */
-  readonly maxStaleness?: Lenient<Duration>
-  /** @deprecated Use `maxStaleness`. */
+  readonly maxStaleness?: Duration | undefined
+  /** @internal `maxStaleness` once it is resolved, as the engines take it. */
   readonly maxStalenessMs?: number
 }
 
@@ -297,12 +292,12 @@ export interface TxnOptions extends ReadOptions, WriteOptions {
   readonly minRevision?: number | undefined
 }
 
-/** @deprecated Internal. Returns whether these options allow a read from the local replica. */
+/** @internal Returns whether these options allow a read from the local replica. */
 export function readsOwnCopy({ consistency, maxStalenessMs }: ReadOptions): boolean {
   return (consistency === 'serializable' || consistency === 'eventual') && maxStalenessMs === undefined
 }
 
-/** @deprecated Internal. Maps read options to the two consistency levels that a node implements. */
+/** @internal Maps read options to the two consistency levels that a node implements. */
 export function nodeConsistency(options: ReadOptions): 'linearizable' | 'serializable' {
   return readsOwnCopy(options) ? 'serializable' : 'linearizable'
 }

@@ -72,7 +72,7 @@ describe('lease keeper', () => {
       () =>
         simulate(async ({ store, world }, bed) => {
           const start = vi.spyOn(world.threads, 'start')
-          const keeper = new LeaseKeeper(store, { ...world, compatibility: '0.5' }, { maxLeases: 2 })
+          const keeper = new LeaseKeeper(store, world, { maxLeases: 2 })
           // More than the keeper has slots.
           for (let i = 0; i < 300; i++) await (await keeper.keep('65s')).release()
           const leases = [await keeper.keep('65s'), await keeper.keep(ttl)]
@@ -195,7 +195,7 @@ describe('lease keeper', () => {
 
   test('a lease that was given back is used again, and revoked when nobody wants it for a while', async () => {
     await withBed(async ({ store, world }) => {
-      const keeper = new LeaseKeeper(store, world, { leasesMax: 1 })
+      const keeper = new LeaseKeeper(store, world, { maxLeases: 1 })
       const first = await keeper.keep('10s')
       first.giveBack()
       expect([first.isValid, first.lost.aborted, keeper.size]).toEqual([false, false, 0])
@@ -253,7 +253,7 @@ describe('lease keeper', () => {
 
   test('holds no more leases than it may, and takes new ones in the places of old ones', async () => {
     await withBed(async ({ store, world }) => {
-      const keeper = new LeaseKeeper(store, world, { leasesMax: 2 })
+      const keeper = new LeaseKeeper(store, world, { maxLeases: 2 })
       const [first] = [await keeper.keep('5s'), await keeper.keep('5s')]
       await expect(keeper.keep('5s')).rejects.toMatchObject({ code: 'overloaded', outcome: 'none' })
       await first.release()
@@ -265,9 +265,9 @@ describe('lease keeper', () => {
 
   test('refuses a bound that makes no sense', async () => {
     await withBed(async ({ store, world }) => {
-      for (const leasesMax of [0, -1, 1.5, Number.NaN, 2 ** 32]) {
-        expect(() => new LeaseKeeper(store, world, { leasesMax })).toThrow(
-          expect.objectContaining({ code: 'invalid-argument', details: { field: 'leasesMax' } }),
+      for (const maxLeases of [0, -1, 1.5, Number.NaN, 2 ** 32]) {
+        expect(() => new LeaseKeeper(store, world, { maxLeases })).toThrow(
+          expect.objectContaining({ code: 'invalid-argument', details: { field: 'maxLeases' } }),
         )
       }
     })
@@ -300,7 +300,7 @@ describe('lease keeper', () => {
           throw new Error('no more threads')
         },
       }
-      const keeper = new LeaseKeeper(store, { ...world, threads }, { leasesMax: 1 })
+      const keeper = new LeaseKeeper(store, { ...world, threads }, { maxLeases: 1 })
       const lease = await keeper.keep('5s')
       await sleep(world, 20_000)
       expect(lease.isValid).toBe(true)

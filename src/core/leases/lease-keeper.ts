@@ -2,7 +2,6 @@ import { forUpkeep } from '../contracts/beat.ts'
 import { EntryGate } from '../admission/entry-gate.ts'
 import { detached } from '../base/async-context.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
-import { resolveAliases } from '../contracts/option-aliases.ts'
 import { refusal, ifError } from '../contracts/errors.ts'
 import type { CallOptions, LeaseGrant, LeaseId, RenewalSource, Store } from '../contracts/store.ts'
 import { untilAborted } from '../contracts/waiting.ts'
@@ -33,11 +32,9 @@ export interface LeaseKeeperOptions {
   readonly maxStall?: Duration
   /** The maximum number of leases, from 1 to 1,000,000. More fail with `overloaded`. Default 4,096. */
   readonly maxLeases?: number
-  /** @deprecated Use `maxLeases`. */
-  readonly leasesMax?: number
 }
 
-const defaults = { maxStall: '30s', leasesMax: 4096 } as const
+const defaults = { maxStall: '30s', maxLeases: 4096 } as const
 
 const maxGrants = 256
 const longTtlMs = 40_000
@@ -60,7 +57,7 @@ export class LeaseKeeper {
   readonly #store: Store
   readonly #world: World
   readonly #maxStallMs: number
-  readonly #leasesMax: number
+  readonly #maxLeases: number
   readonly #slots: SharedSlots
   readonly #freeSlots: number[]
   readonly #slotOf = new Map<LeaseId, number>()
@@ -85,11 +82,10 @@ export class LeaseKeeper {
     this.#store = store
     this.#world = forUpkeep(world)
     this.#maxStallMs = Math.max(1, durationArgument('maxStall', options.maxStall ?? defaults.maxStall))
-    const given = resolveAliases(options, { maxLeases: 'leasesMax' })
-    const leasesMax = wholeNumber('leasesMax', given.leasesMax ?? defaults.leasesMax, 1, 1_000_000)
-    this.#leasesMax = leasesMax
+    const maxLeases = wholeNumber('maxLeases', options.maxLeases ?? defaults.maxLeases, 1, 1_000_000)
+    this.#maxLeases = maxLeases
     // Leases that wait for their next use take no place from those in use.
-    const slots = leasesMax + idleMax
+    const slots = maxLeases + idleMax
     this.#slots = SharedSlots.allocate(slots)
     this.#freeSlots = Array.from({ length: slots }, (_, index) => firstLeaseSlot + slots - 1 - index)
     this.#watch = new LoopWatch(this.#world, {
@@ -117,10 +113,10 @@ export class LeaseKeeper {
     if (firstLook !== undefined) await firstLook.then(() => this.#assertOpen())
     const idle = options.signal?.aborted === true ? undefined : this.#takeIdle(ttlMs)
     if (idle !== undefined) return idle
-    const slot = this.size + this.#granting < this.#leasesMax ? this.#freeSlots.pop() : undefined
+    const slot = this.size + this.#granting < this.#maxLeases ? this.#freeSlots.pop() : undefined
     if (slot === undefined) {
       throw refusal('overloaded', 'this process holds too many leases; release some, or raise maxLeases', {
-        limit: this.#leasesMax,
+        limit: this.#maxLeases,
       })
     }
     this.#granting += 1

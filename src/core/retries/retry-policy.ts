@@ -12,8 +12,6 @@ export interface BackoffOption {
   readonly first?: Duration
   /** The longest delay between attempts. For a job, the default is `'1h'`. */
   readonly max?: Duration
-  /** @deprecated Use `max`. */
-  readonly most?: Duration
 }
 
 export interface RetryPolicy {
@@ -41,10 +39,10 @@ interface Pacing {
 export function backoffRange(given: BackoffOption, defaults: BackoffRange, field = 'backoff'): BackoffRange {
   if (typeof given !== 'object' || given === null)
     throw invalidArgument(field, given, "an object, such as { first: '1s', max: '1m' }")
-  assertKnownOptions(given, ['first', 'max', 'most'])
-  const { first = defaults.minMs, max = defaults.maxMs, most = max } = given
+  assertKnownOptions(given, ['first', 'max'])
+  const { first = defaults.minMs, max = defaults.maxMs } = given
   const minMs = durationArgument(`${field}.first`, first)
-  const maxMs = durationArgument(`${field}.${given.most === undefined ? 'max' : 'most'}`, most)
+  const maxMs = durationArgument(`${field}.max`, max)
   return { minMs, maxMs: Math.max(minMs, maxMs) }
 }
 

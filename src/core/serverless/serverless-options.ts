@@ -73,3 +73,6 @@ export function workLengthMs(clock: Clock, options: WorkOptions): number {
     ? invalidArgument('deadline', deadline, 'a Date or Unix milliseconds, within a day from now')
     : invalidArgument('timeout', timeout, "from '1s' to '1d'")
 }
+
+/** In the options of `open`: a binding opens this client, so its user cannot pass `serverless`. */
+export const asBinding: unique symbol = Symbol('asBinding')

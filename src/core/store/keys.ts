@@ -56,10 +56,6 @@ export function withEncodedKeys<Part extends KeyRange>(part: Part): Part {
   return { ...part, key: encoded, end: end === `${key}\xff` ? `${encoded}\xff` : keyFrom(end) }
 }
 
-export function hasByteKeys({ key, end = '' }: KeyRange): boolean {
-  return !notByte.test(key + end)
-}
-
 function isTextKey(key: string): boolean {
   if (!notAscii.test(key)) return false
   return notByte.test(key) || !(/\p{Control}|\xff$/u.test(key) || isUtf8(bytesFromByteString(key)))

@@ -48,7 +48,7 @@ export interface Description {
 export interface BegunStore {
   readonly node: CalledNode
   readonly id: number
-  /** To `backup.begin`. A node of an earlier release lacks the block's fields. */
+  /** To `backup.begin`. */
   readonly answer: Readonly<Record<string, unknown>>
 }
 

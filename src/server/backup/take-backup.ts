@@ -1,6 +1,5 @@
 import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { Store } from '../../core/contracts/store.ts'
-import { StoreModel } from '../../core/model/store-model.ts'
 import type { CalledNode } from '../../cluster/operating/operator-links.ts'
 import {
   type BackupGap,
@@ -10,7 +9,7 @@ import {
   oldestFormat,
 } from '../../cluster/backup/backup-format.ts'
 import { gapsOf, withGaps } from './backup-gaps.ts'
-import { groupsIn, type ListedGroup } from '../../cluster/backup/backup-source.ts'
+import type { ListedGroup } from '../../cluster/backup/backup-source.ts'
 import { BackupWriter } from './backup-writer.ts'
 import { answerFields } from '../../cluster/backup/answer-fields.ts'
 import type { BegunStore, BlockSaving } from './block-backup.ts'
@@ -150,26 +149,15 @@ async function* takeStore(
   // A node that restarted without a quorum may not know the name.
   const { name } = first?.groups?.find(({ group }) => group === begun.group.group) ?? begun.group
   const group = { ...begun.group, name }
-  // A node of an earlier release lists no groups, so they are read from its store.
-  const snapshot: Uint8Array[] | undefined = begun.groups === undefined && group.group === 1 ? [] : undefined
-  async function* chunks(): ReturnType<typeof chunksOf> {
-    for await (const chunk of chunksOf(node, begun.id)) {
-      snapshot?.push(chunk[0])
-      yield chunk
-    }
-  }
   try {
     if (first === undefined) yield writer.begin(manifestOf(begun, options), formatOf(begun))
     else if (first.origin.clusterId !== begun.origin.clusterId)
       throw new AlthingError('incompatible-peer', 'the groups to back up belong to different clusters')
-    yield* section(writer, groupSection, group, chunks(), options)
+    yield* section(writer, groupSection, group, chunksOf(node, begun.id), options)
   } finally {
     if (!staysOpen) await endBackup(node, begun.id)
   }
-  if (snapshot === undefined) return { ...begun, group }
-  const model = new StoreModel()
-  model.restore(snapshot)
-  return { ...begun, groups: groupsIn(model.freeze(), declaredBackups()) }
+  return { ...begun, group }
 }
 
 function formatOf({ savings }: Begun): number {
@@ -199,7 +187,6 @@ async function begin(
   return {
     ...store,
     savings: whole('group') === 1 ? declaredBackups().flatMap((each) => each.save(store, options) ?? []) : [],
-    // A node of an earlier release lacks these two.
     groups: answer['groups'] as ListedGroup[] | undefined,
     elsewhere: (answer['elsewhere'] ?? []) as string[],
     origin: {

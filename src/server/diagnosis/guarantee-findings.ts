@@ -54,30 +54,6 @@ export function guaranteeFindings(
   ]
 }
 
-/** The warnings that 0.4 gave for each block. Scripts written for it look for their block in `subject`. */
-export function findingsByBlock(
-  capabilities: StoreCapabilities,
-  accepted: readonly AcceptedWeakness[],
-  nowMs: number,
-): Finding[] {
-  const alike = grouped(accepted, ({ recipe, missing }) => `${recipe} without ${named(missing)}`)
-  return [
-    ...refusalFindings(capabilities),
-    ...[...alike].flatMap(([subject, programs]) =>
-      acceptedFindings(programs, nowMs).map((finding) => ({ ...finding, subject })),
-    ),
-  ]
-}
-
-function refusalFindings(capabilities: StoreCapabilities): Finding[] {
-  return recipes.flatMap((each) => {
-    const missing = missingGuarantees(capabilities, each)
-    if (missing.length === 0 || isBestEffort(capabilities, each.recipe)) return []
-    const message = `${each.recipe} needs ${named(missing)}, which the store does not guarantee in this set-up`
-    return warning('guarantees', message, howToAccept(capabilities), { subject: each.recipe })
-  })
-}
-
 /** These programs found the store unsafe when they opened it. */
 function acceptedFindings(accepted: readonly AcceptedWeakness[], nowMs: number): Finding[] {
   if (accepted.length === 0) return []

@@ -13,8 +13,6 @@ export interface ProcessVersion {
   readonly name: string
   /** Null if it is too old to say. */
   readonly version: string | null
-  /** Its `compatibility` setting. Absent without one, and for nodes and releases before 0.5.0. */
-  readonly compatibility?: string | undefined
   /** What it runs. `name` is that of the queue, actor type and so on, or empty. */
   readonly roles: { readonly kind: WorkerKeys['kind'] | 'node'; readonly name: string }[]
 }
@@ -42,7 +40,7 @@ export async function workerVersions(store: Store, call: CallOptions = {}): Prom
       return kvs.filter(({ lease }) => lease !== 0).map(({ value }) => ({ role, ...processIn(value) }))
     })
     for (const { role, ...facts } of (await Promise.all(reading)).flat()) {
-      const id = `${facts.name} ${facts.version} ${facts.compatibility}`
+      const id = `${facts.name} ${facts.version}`
       const roles = processes.get(id)?.roles ?? []
       if (roles.at(-1) !== role) roles.push(role)
       processes.set(id, { ...facts, roles })
@@ -74,11 +72,9 @@ function processIn(value: Uint8Array): Omit<ProcessVersion, 'roles'> {
     instance,
     program = instance,
     althing,
-    compatibility,
   } = objectFromBytes<ProcessRecord & { instance: string }>(value) ?? {}
   return {
     name: typeof program === 'string' && program !== '' ? program : 'unnamed',
     version: knownVersion(althing),
-    compatibility: typeof compatibility === 'string' ? compatibility : undefined,
   }
 }

@@ -56,9 +56,9 @@ function roomFinding(
 }
 
 function leaseFinding({ leases }: NodeStatus): Finding[] {
-  const { leasesMax } = storeBounds
-  if (leases < leasesShare * leasesMax) return []
-  const message = `there are ${leases} leases; the default limit is ${leasesMax}`
+  const { maxLeases } = storeBounds
+  if (leases < leasesShare * maxLeases) return []
+  const message = `there are ${leases} leases; the default limit is ${maxLeases}`
   return [warning('leases', message, 'let clients share leases, and revoke those that they no longer need')]
 }
 

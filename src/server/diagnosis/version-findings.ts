@@ -1,19 +1,13 @@
 import { knownVersion, shownVersion } from '../../core/base/version.ts'
-import { peerVersion } from '../../cluster/transport/message-codec.ts'
 import { type Finding, ok, warning } from './finding.ts'
-import { leaderAmong, type MemberAnswer } from './member-answer.ts'
+import type { MemberAnswer } from './member-answer.ts'
 import type { ProcessVersion } from './process-versions.ts'
-import { widePeerVersion } from '../../core/model/wide-txn.ts'
 
 const finishUpgrade = 'finish the upgrade: run the same version everywhere (docs/operations/upgrades.md)'
 const maxNamed = 10
 
-/** Whether the members run, and speak, the same version. */
+/** Whether the members run the same version. */
 export function versionFindings(members: readonly MemberAnswer[]): Finding[] {
-  return [...programFinding(members), ...wireFinding(members)]
-}
-
-function programFinding(members: readonly MemberAnswer[]): Finding[] {
   const versions = new Map<string, number[]>()
   for (const { id, status } of members) {
     if (status !== undefined) versions.set(status.version, [...(versions.get(status.version) ?? []), id])
@@ -42,29 +36,12 @@ export function workerFindings(workers: readonly ProcessVersion[]): Finding[] {
   })
 }
 
-export function processNames(processes: readonly ProcessVersion[]): string {
+function processNames(processes: readonly ProcessVersion[]): string {
   const names = [...new Set(processes.map(({ name }) => name))]
   const more = names.length > maxNamed ? `; and ${names.length - maxNamed} more` : ''
   return names.slice(0, maxNamed).join('; ') + more
 }
 
 function versionPhrase(reported: string | null): string {
-  return knownVersion(reported) === null
-    ? 'a version too old to say (0.3.0 or earlier)'
-    : `version ${reported}`
-}
-
-/** Members that greet with an older version of the messages: until they are upgraded the cluster keeps to what they understand. */
-function wireFinding(members: readonly MemberAnswer[]): Finding[] {
-  const known = leaderAmong(members)
-  // Later versions add only what a migration needs, and it names the nodes itself.
-  const old = (known?.members ?? []).filter(
-    ({ protocol }) => protocol !== undefined && protocol < widePeerVersion,
-  )
-  if (old.length === 0) return []
-  const list = old.map(({ id, protocol }) => `node ${id} version ${protocol}`).join(', ')
-  const message = `some nodes use an older peer protocol than this release's version ${peerVersion}: ${list}`
-  const advice =
-    'upgrade those nodes. Until then, they are not monitored. While any node uses a protocol version below 2, you cannot change members and groups, set quotas or compare replicas'
-  return [warning('version', message, advice, { subject: 'wire' })]
+  return knownVersion(reported) === null ? 'a version too old to say' : `version ${reported}`
 }

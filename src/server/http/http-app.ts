@@ -173,7 +173,7 @@ async function serve(
   changesState: boolean,
 ): Promise<unknown> {
   const { access } = http
-  if (route.access === 'open') return route.handle(await readInput(route, context, http.world))
+  if (route.access === 'open') return route.handle(await readInput(route, context))
   const remoteAddress = remoteAddressOf(context)
   const { caller, name, release } = await access.admit({
     request: context.req.raw,
@@ -182,7 +182,7 @@ async function serve(
     remoteAddress,
   })
   try {
-    const input = await readInput(route, context, http.world)
+    const input = await readInput(route, context)
     const work = async (): Promise<unknown> => runFor(caller, () => route.handle(input))
     const isAudited = route.isAudited ?? (route.access === 'operator' && changesState)
     if (!isAudited) return await work()

@@ -2,8 +2,6 @@ import { isDeepStrictEqual } from 'node:util'
 import type { HttpBindings } from '@hono/node-server'
 import type { Context } from 'hono'
 import type { z } from 'zod'
-import type { Setting } from '../../core/contracts/call-options.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import { checkedDocument } from '../../core/block/checked-document.ts'
@@ -15,7 +13,6 @@ import { type BodySpec, type Fields, type Route, type RouteInput, takesStream } 
 export async function readInput(
   route: Route,
   context: Context,
-  setting: Setting,
 ): Promise<RouteInput<Fields, Fields, unknown>> {
   const url = new URL(context.req.url)
   const params = parseTexts('path', route.params, pathParams(route.path, url.pathname))
@@ -25,8 +22,7 @@ export async function readInput(
     : route.body === undefined
       ? undefined
       : await readBody(route.body, context)
-  if (route.method !== 'get' && route.isRead !== true)
-    refuseIgnoredQuery(route, url.searchParams, body, setting)
+  if (route.method !== 'get' && route.isRead !== true) refuseIgnoredQuery(route, url.searchParams, body)
   return { params, query, body, signal: context.req.raw.signal, context } as RouteInput<
     Fields,
     Fields,
@@ -35,7 +31,7 @@ export async function readInput(
 }
 
 /** A change must not go ahead without a filter or a dry run that its caller has asked for. */
-function refuseIgnoredQuery(route: Route, search: URLSearchParams, body: unknown, setting: Setting): void {
+function refuseIgnoredQuery(route: Route, search: URLSearchParams, body: unknown): void {
   const { query, body: spec } = route
   const fields = (spec !== undefined && 'json' in spec && (spec.json as Partial<Fields>).shape) || {}
   for (const [name, text] of search) {
@@ -44,9 +40,6 @@ function refuseIgnoredQuery(route: Route, search: URLSearchParams, body: unknown
     if (schema !== undefined) {
       const asked = schema.safeParse(typedText(schema, text)).data
       const used: unknown = Reflect.get(body as object, name)
-      // The routes with a dry run change many things, unless a filter narrows them.
-      const isHarmful = name === 'dryRun' ? asked !== false : 'dryRun' in fields && used === undefined
-      if (!isHarmful && keeps(setting, 'unknown-options')) continue
       if (!isDeepStrictEqual(asked, used ?? false))
         throw refused(name, `${name} is in the query, but belongs in the JSON body`)
     } else if (name === 'dryRun' && text !== 'false' && text !== '0')

@@ -105,10 +105,10 @@ spec:
             - --zookeeper=0.0.0.0:2181
             {{- end }}
             {{- if $secrets.doors }}
-            - --door-cert=/etc/althing/doors/tls.crt
-            - --door-key=/etc/althing/doors/tls.key
+            - --endpoint-cert=/etc/althing/doors/tls.crt
+            - --endpoint-key=/etc/althing/doors/tls.key
             {{- else if and $hasDoors $endpoints.insecure }}
-            - --door-insecure
+            - --endpoint-insecure
             {{- end }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}

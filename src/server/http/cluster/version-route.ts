@@ -6,8 +6,7 @@ import { plainRoute, type Route } from '../route.ts'
 
 const processVersion = z.object({
   name: z.string(),
-  version: z.string().nullable().describe('null if the process is too old to say: 0.3.0 or earlier'),
-  compatibility: z.string().optional().describe('its compatibility setting, if it reports one'),
+  version: z.string().nullable().describe('null if the process is too old to say'),
   roles: z.array(z.object({ kind: z.string(), name: z.string() })),
 })
 
