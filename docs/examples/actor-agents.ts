@@ -5,7 +5,7 @@ async function askModel(messages: string[], signal: AbortSignal): Promise<string
   return `You said: ${messages.at(-1)}`
 }
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const reminders = althing.queues.open<string>('reminders')
 const chats = althing.actors.open('chats', {
   state: { turns: 0 },

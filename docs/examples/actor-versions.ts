@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const users = althing.actors.open('users', {
   state: { emails: [] as string[] }, // version 1 had { email: '' }
   version: 2,

@@ -1,6 +1,6 @@
 import { open, reject } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const accounts = althing.actors.open('accounts', {
   state: { balance: 0 },
   methods: {

@@ -37,5 +37,5 @@ await testWorkflow(
     await turns.result('1')
     assert.equal(sent.size, 1)
   },
-  { compatibility: '0.7', crashes: true },
+  { crashes: true },
 )

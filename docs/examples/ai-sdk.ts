@@ -4,7 +4,7 @@ import { durable, durableStream, stepOf } from 'althing/ai'
 import { z } from 'zod'
 import { book, model, modelCalling, payBack, provider, sendMail } from './ai-sdk/stand-ins.ts'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 
 const mail = tool({
   inputSchema: z.object({ to: z.string(), text: z.string() }),

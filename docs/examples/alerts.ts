@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' }) // your cluster: 'althing://10.0.0.1:7400'
+const althing = await open('memory:') // your cluster: 'althing://10.0.0.1:7400'
 
 await althing.config.set(
   'alerts',

@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 
 // Three workers start together and end together. Usually each is its own process.
 async function worker(): Promise<void> {

@@ -1,7 +1,7 @@
 import { buffer } from 'node:stream/consumers'
 import { openBlobs } from 'althing'
 
-const blobs = await openBlobs('memory:', { compatibility: '0.7' }) // or 'file:./data', 'althing://…', 's3://BUCKET/PREFIX'
+const blobs = await openBlobs('memory:') // or 'file:./data', 'althing://…', 's3://BUCKET/PREFIX'
 
 const { etag } = await blobs.put('notes/ada', Buffer.from('Hello, Ada'), { contentType: 'text/plain' })
 await blobs.put('notes/ada', Buffer.from('Hello again'), { ifMatch: etag }) // only if nobody came between

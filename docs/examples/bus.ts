@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const { bus } = althing
 
 await bus.subscribe<{ id: number }>('orders.*.placed', ({ subject, data }) => console.log(subject, data.id))

@@ -1,7 +1,7 @@
 import { open } from 'althing'
 import { z } from 'zod'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 await althing.caches.open('prices').set('tea', { euros: 4 }) // as an earlier release did
 
 const prices = althing.caches.open('prices', {

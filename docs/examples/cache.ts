@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const database = new Map([['tea', 4]])
 
 const prices = althing.caches.open<number>('prices', {

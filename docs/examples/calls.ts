@@ -12,7 +12,7 @@ const server = createServer((request, response) => {
 })
 await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const { port } = server.address() as AddressInfo
 await althing.discovery.register({ service: 'orders', address: `127.0.0.1:${port}` })
 

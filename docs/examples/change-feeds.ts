@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 await althing.store.put('/prices/tea', 3)
 
 const prices = althing.topics.open<number>('prices', { compact: true })

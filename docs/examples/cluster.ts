@@ -10,7 +10,7 @@ const node = await openClusterNode({
   members: [{ id: 1, address: '127.0.0.1:0' }], // port 0: any free one; on real machines name it
 })
 
-const althing = await open(`althing://${node.address}`, { compatibility: '0.7', clusterId: 'shop' })
+const althing = await open(`althing://${node.address}`, { clusterId: 'shop' })
 await althing.store.put('greeting', 'hello')
 console.log((await althing.store.get('greeting'))?.value)
 await althing.close()

@@ -2,7 +2,7 @@ import { open } from 'althing'
 import { z } from 'zod'
 
 const schema = z.object({ pool: z.number().int().min(1).max(100), region: z.string() })
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const { config } = althing
 
 await config.set('*', { region: 'north' }, { author: 'ada' }) // for all services

@@ -5,7 +5,7 @@ import { createNodeWorld } from 'althing/world'
 const world = createNodeWorld({ dataFolder: './data/profiles' })
 const members = [{ id: 1, address: '127.0.0.1:0' }]
 const node = await openClusterNode({ world, id: 1, clusterId: 'social', members })
-const althing = await open(`althing://${node.address}?shards=profiles`, { compatibility: '0.7' })
+const althing = await open(`althing://${node.address}?shards=profiles`)
 
 // The request that saves a profile sends the token back.
 const saving = althing.shards.session()

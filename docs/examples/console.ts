@@ -7,7 +7,7 @@ import express, { type Request } from 'express'
 import { fastify, type FastifyRequest } from 'fastify'
 import { type Context, Hono } from 'hono'
 
-const althing = await open('memory:', { compatibility: '0.7', traces: true, logs: true })
+const althing = await open('memory:', { traces: true, logs: true })
 
 // Stands in for your own sessions.
 const adminCookie = `session=${crypto.randomUUID()}`

@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 
 await althing.counters.set('orders', 41)
 await Promise.all([althing.counters.add('orders'), althing.counters.add('orders', 1n)])

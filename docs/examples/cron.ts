@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 
 // Every instance runs this code, and one of them runs each job.
 const invoices = await althing.cron.schedule({

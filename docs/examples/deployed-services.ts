@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { open } from 'althing'
 import type { TaskContext } from 'althing/compute'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const mails = althing.queues.open<string>('mails')
 
 async function mailer(_: unknown, { signal }: TaskContext) {

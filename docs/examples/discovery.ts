@@ -1,7 +1,7 @@
 import { open } from 'althing'
 import { isEligible } from 'althing/coordination'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 
 const registration = await althing.discovery.register({
   service: 'api',

@@ -21,7 +21,7 @@ await simulation.runUntil(() => electors.length === 3 && electors.every(({ leade
 console.log(leaders, electorGuarantees.bully.inAPartition, electorGuarantees.raft.inAPartition)
 
 // The same contract, on the lock of a store.
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const { elections } = althing
 const elector = await openElector({ algorithm: 'lock', elections, election: 'scheduler', node: 'node-1' })
 const leadership = await elector.campaign()

@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 
 const first = await althing.elections.campaign('scheduler', { candidate: 'node-1', value: '10.0.0.1:80' })
 first.lost.addEventListener('abort', () => console.error('stop scheduling:', first.lost.reason))

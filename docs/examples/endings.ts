@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Ending, open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const reports = althing.workflows.open('report', async (workflow, topic: string) => {
   await workflow.waitFor('approval')
   return `All about ${topic}`

@@ -2,7 +2,7 @@ import { open } from 'althing'
 import type { Fold } from 'althing/messaging'
 import { z } from 'zod'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const amount = { schema: z.number().positive() }
 const types = { deposited: amount, withdrawn: amount }
 const accounts = althing.topics.events('accounts', { types, partitions: 4 })

@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const orders = althing.topics.open<number>('orders')
 const invoices = althing.topics.open<string>('invoices')
 await orders.publish(7)

@@ -4,7 +4,6 @@ import { open, shutdown } from 'althing'
 import { createHttpCache, createIdempotency, createMiddleware, withLock } from 'althing/express'
 
 const althing = await open(process.env['ALTHING_URL'] ?? 'file:./data', {
-  compatibility: '0.7',
   traces: { service: 'shop' },
 })
 const port = Number(process.env['PORT'] ?? 3000)

@@ -3,7 +3,6 @@ import { open, shutdown } from 'althing'
 import { createHttpCache, createIdempotency, createPlugin, withLock } from 'althing/fastify'
 
 const althing = await open(process.env['ALTHING_URL'] ?? 'file:./data', {
-  compatibility: '0.7',
   traces: { service: 'shop' },
 })
 const port = Number(process.env['PORT'] ?? 3000)

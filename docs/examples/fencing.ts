@@ -3,7 +3,7 @@ import { open } from 'althing'
 import { fenceHeader, fenceHeaders, GuardedFile, HttpGuard } from 'althing/coordination'
 import { createNodeWorld } from 'althing/world'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 
 /** On your server, which has no access to Althing's store. It asks the guard before every change. */
 const guard = new HttpGuard()

@@ -1,6 +1,6 @@
 import { count, open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7', traces: { service: 'shop' } }) // your cluster
+const althing = await open('memory:', { traces: { service: 'shop' } }) // your cluster
 
 const order = (country: string, euros: number): void => {
   count('orders', 1, { country })

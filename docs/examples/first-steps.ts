@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' }) // or 'file:./data', or 'althing://HOST:7400'
+const althing = await open('memory:') // or 'file:./data', or 'althing://HOST:7400'
 const receipts = althing.queues.open('receipts')
 
 const job = await receipts.writes({ order: 42 })

@@ -14,7 +14,7 @@ const pem = execFileSync('openssl', make.split(' '), { encoding: 'utf8', stdio: 
 const shop = createServer((request, response) => response.end(request.headers['x-forwarded-proto']))
 await new Promise<void>((resolve) => shop.listen(0, '127.0.0.1', resolve))
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const { port } = shop.address() as AddressInfo
 await althing.discovery.register({ service: 'shop', address: `127.0.0.1:${port}` })
 

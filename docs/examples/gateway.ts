@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net'
 import { open } from 'althing'
 import { createGateway } from 'althing/traffic'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 
 const orders = createServer((request, response) => response.end(`orders got ${request.url}`))
 await new Promise<void>((resolve) => orders.listen(0, '127.0.0.1', resolve))

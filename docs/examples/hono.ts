@@ -5,7 +5,6 @@ import { open, shutdown } from 'althing'
 import { type AlthingEnv, createHttpCache, createIdempotency, createMiddleware, withLock } from 'althing/hono'
 
 const althing = await open(process.env['ALTHING_URL'] ?? 'file:./data', {
-  compatibility: '0.7',
   traces: { service: 'shop' },
 })
 const port = Number(process.env['PORT'] ?? 3000)

@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net'
 import { open } from 'althing'
 import { createHttpCache } from 'althing/cache'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const pages = createHttpCache({ cache: althing.caches.open('pages') })
 
 const server = createServer((request, response) => {

@@ -2,7 +2,7 @@ import { open } from 'althing'
 import { explainId, parseSnowflake } from 'althing/ids'
 
 // A memory store forgets its ids when the process ends. Use it for tests only.
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 
 await using orders = await althing.ids.snowflake('orders', { label: 'billing-1' })
 const id = orders.next() // a bigint, without waiting

@@ -6,7 +6,7 @@ import { AlthingSaver, durableGraph, idempotencyKey } from 'althing/langgraph'
 import { z } from 'zod'
 import { model, sendMail } from './langgraph/stand-ins.ts'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const checkpointer = new AlthingSaver(althing, { keepFor: '90d' })
 
 const mail = tool(({ to }, config) => sendMail(to, { idempotencyKey: idempotencyKey(config) }), {

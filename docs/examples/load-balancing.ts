@@ -5,7 +5,7 @@ import { createGateway } from 'althing/traffic'
 
 const worker = createServer((_request, response) => response.end('hello'))
 await new Promise<void>((resolve) => worker.listen(0, '127.0.0.1', resolve))
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const address = `127.0.0.1:${(worker.address() as AddressInfo).port}`
 await althing.discovery.register({ service: 'shop', id: 'worker-1', address })
 

@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 
 await althing.locks.with('orders/42', async () => {
   console.log('billing order 42') // one process at a time gets here

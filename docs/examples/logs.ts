@@ -1,7 +1,7 @@
 import { open } from 'althing'
 import pino from 'pino'
 
-const althing = await open('memory:', { compatibility: '0.7', logs: true, traces: { service: 'shop' } })
+const althing = await open('memory:', { logs: true, traces: { service: 'shop' } })
 const logger = pino({}, althing.logs)
 
 logger.info({ order: 7 }, 'paid')

@@ -8,7 +8,7 @@ const wordCount: MapReduceJob<string, string, number> = {
   combine: (a, b) => a + b,
 }
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 await althing.compute.work({ tasks: { wordCount } }) // in production: tasks: './jobs.js'
 
 const counts = await althing.compute.mapReduce('wordCount', { input: ['to be', 'or not to be'] })

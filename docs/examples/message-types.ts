@@ -2,7 +2,7 @@ import { open } from 'althing'
 import { messageType } from 'althing/messaging'
 import { z } from 'zod'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 
 // A program of last year
 const first = messageType('order.placed', { schema: z.object({ total: z.number() }) })

@@ -5,7 +5,7 @@ import session from 'express-session'
 import { open } from 'althing'
 import { createMiddleware, createSessionStore } from 'althing/express'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const middleware = createMiddleware({
   althing,
   limit: { calls: 100, every: '1m', shared: true },

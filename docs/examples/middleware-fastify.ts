@@ -4,7 +4,7 @@ import { fastify } from 'fastify'
 import { open } from 'althing'
 import { createMiddleware, createSessionStore } from 'althing/fastify'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const app = fastify()
 app.register(createMiddleware({ althing, deadline: '10s' }))
 app.register(cookie)

@@ -2,7 +2,7 @@ import { Hono } from 'hono'
 import { open } from 'althing'
 import { createMiddleware } from 'althing/hono'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const app = new Hono()
 app.use(
   createMiddleware({

@@ -4,7 +4,7 @@ import { NestFactory } from '@nestjs/core'
 import { Althing, open } from 'althing'
 import { AlthingModule } from 'althing/nest'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 
 @Controller()
 class Visits {

@@ -2,8 +2,8 @@ import { open } from 'althing'
 import { Migration } from 'althing/migration'
 import { createNodeWorld } from 'althing/world'
 
-const old = await open('memory:', { compatibility: '0.7' })
-const next = await open('memory:', { compatibility: '0.7' }) // any two engines
+const old = await open('memory:')
+const next = await open('memory:') // any two engines
 await old.store.put('stock/apples', 3)
 
 const migration = await Migration.begin({

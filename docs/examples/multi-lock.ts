@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 
 const both = await althing.locks.acquireAll(['accounts/7', 'accounts/42'], { waitTimeout: '10s' })
 try {

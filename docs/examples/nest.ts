@@ -57,7 +57,6 @@ class Receipts {
     AlthingModule.forRootAsync({
       useFactory: async () => ({
         althing: await open(process.env['ALTHING_URL'] ?? 'file:./data', {
-          compatibility: '0.7',
           traces: { service: 'shop' },
         }),
         limit: { calls: 1_000, every: '1m', shared: true, by: user },

@@ -4,7 +4,7 @@ import { durable, idempotencyKey } from 'althing/openai-agents'
 import { z } from 'zod'
 import { model, sendMail } from './openai-agents/stand-ins.ts'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 
 const mail = tool({
   name: 'mail',

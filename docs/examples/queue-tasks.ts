@@ -1,6 +1,6 @@
 import { open, reject, retryAfter } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const isMailServerBusy = () => false
 const indexAll = async (pages: unknown[]): Promise<(Error | undefined)[]> => pages.map(() => undefined)
 

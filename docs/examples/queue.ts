@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const mails = althing.queues.open<{ to: string }>('mails')
 
 mails.process(async ({ data }) => `sent to ${data.to}`, { concurrency: 10 })

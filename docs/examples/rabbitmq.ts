@@ -1,7 +1,7 @@
 import { open } from 'althing'
 import { rabbit } from 'althing/messaging'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const mails = althing.queues.open<{ to: string }>('mails')
 
 const url = process.env['RABBITMQ_URL'] ?? 'amqp://localhost'

@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 
 const first = await althing.locks.acquire('page', { mode: 'read' })
 const second = await althing.locks.tryAcquire('page', { mode: 'read' })

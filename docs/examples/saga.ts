@@ -1,7 +1,7 @@
 import { open } from 'althing'
 import { reject } from 'althing/workflows'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 
 const order = althing.workflows.open('order', async (workflow, item: string) => {
   await workflow.step('reserve', () => console.log(`reserved ${item}`), {

@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const { compute } = althing
 await compute.configure({ policy: 'fair', tenants: { search: { weight: 2 } } })
 await compute.work({ tasks: { index: () => 'done' }, cpu: 2, memory: '1GiB' })

@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const { semaphores } = althing
 
 const big = await semaphores.acquire('reports', { limit: 3, permits: 2, note: 'yearly' })

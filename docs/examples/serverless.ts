@@ -7,7 +7,6 @@ const [url, secret] = ['memory:', 'a long and random secret']
 const waitUntil = (work: Promise<unknown>) => work
 
 const althing = await open(url, {
-  compatibility: '0.7',
   serverless: { wake: (atMs) => sendDelayedMessage('/api/work', atMs) },
 })
 const trials = althing.workflows.open('trial', async (workflow, user: string) => {

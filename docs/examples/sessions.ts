@@ -4,7 +4,7 @@ import { open } from 'althing'
 import { SessionSocket } from 'althing/client'
 import { WebSocket, WebSocketServer } from 'ws'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const chat = althing.sessions.open<{ count: number }>('chat', {
   state: () => ({ count: 0 }),
   receive: (session, message) => {

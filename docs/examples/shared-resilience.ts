@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const orders = althing.resilience.policy('orders', {
   breaker: { shared: true },
   limit: { calls: 100, every: '1s', shared: true },

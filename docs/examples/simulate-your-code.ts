@@ -4,7 +4,7 @@ import { type Scenario, simulate } from 'althing/testing/simulate'
 
 /** Your service, unchanged. */
 async function billOnce(): Promise<void> {
-  const { locks, store } = await open('althing://db:7400', { compatibility: '0.7' })
+  const { locks, store } = await open('althing://db:7400')
   await locks.with('bill', { ttl: '5s' }, async () => {
     if (await store.get('billed')) return
     console.log('charging')

@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const callModel = async (prompt: string, _signal: AbortSignal) => ({ text: `Re: ${prompt}`, tokens: 1_250 })
 
 const budget = althing.resilience.budget('model', { tokens: 90_000, requests: 500, every: '1m' })

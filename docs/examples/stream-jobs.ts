@@ -1,7 +1,7 @@
 import { open } from 'althing'
 import { aggregates, type Flow } from 'althing/streams'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const payments = althing.topics.open<{ cents: number }>('payments')
 await payments.publishMany([300, 450].map((cents) => ({ key: 'ada', data: { cents } })))
 

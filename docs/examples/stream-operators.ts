@@ -1,7 +1,7 @@
 import { open } from 'althing'
 import { aggregates, type Flow, type WindowResult } from 'althing/streams'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const orders = althing.topics.open<{ item: string; at: number }>('orders')
 const prices = althing.topics.open<number>('prices')
 const charts = althing.topics.open<string[]>('charts')

@@ -1,7 +1,7 @@
 import { open } from 'althing'
 import { aggregates, type Flow, type WindowResult } from 'althing/streams'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const clicks = althing.topics.open<{ page: string; at: number }>('clicks')
 const counts = althing.topics.open<WindowResult<number>>('counts')
 for (const at of [1_000, 2_000, 61_000]) await clicks.publish({ page: '/home', at })

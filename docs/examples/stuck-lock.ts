@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 await althing.locks.acquire('orders/42')
 
 await althing.locks.forceRelease('orders/42', { by: 'ada', reason: 'the billing run hangs' })

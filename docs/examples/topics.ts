@@ -1,7 +1,7 @@
 import { setTimeout } from 'node:timers/promises'
 import { open, reject } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const orders = althing.topics.open<{ total: number }>('orders', { partitions: 4 })
 
 await orders.publish({ total: 7 }, { key: 'ada' })

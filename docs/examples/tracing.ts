@@ -3,7 +3,7 @@ import { createMiddleware } from 'althing/express'
 import express from 'express'
 import pg from 'pg'
 
-const althing = await open('memory:', { compatibility: '0.7', traces: { service: 'shop', pg } })
+const althing = await open('memory:', { traces: { service: 'shop', pg } })
 const app = express()
 app.use(createMiddleware({ althing }))
 

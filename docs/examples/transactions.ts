@@ -1,7 +1,7 @@
 import { open } from 'althing'
 import { reject } from 'althing/transactions'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 const { transactions, store, queues } = althing
 await store.put('lamps', 5)
 

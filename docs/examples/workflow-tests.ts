@@ -19,22 +19,19 @@ await testWorkflow(
     assert.equal(await subscription.result('ada'), 3)
     assert.equal(charges.size, 3)
   },
-  { compatibility: '0.7', crashes: true },
+  { crashes: true },
 )
 
 const histories: WorkflowHistory[] = []
 const approval = approvalOf({ send: (text) => console.log(text) })
-await testWorkflow(
-  async ({ althing, sleep }) => {
-    const leave = althing.workflows.open('leave', approval)
-    await leave.start('a week off', { id: '7' })
-    await sleep('3d')
-    histories.push(await leave.history('7'))
-    await leave.signal('7', 'decision', true)
-    console.log(await leave.result('7'))
-  },
-  { compatibility: '0.7' },
-)
+await testWorkflow(async ({ althing, sleep }) => {
+  const leave = althing.workflows.open('leave', approval)
+  await leave.start('a week off', { id: '7' })
+  await sleep('3d')
+  histories.push(await leave.history('7'))
+  await leave.signal('7', 'decision', true)
+  console.log(await leave.result('7'))
+})
 
 async function nextRelease(workflow: WorkflowContext, request: string): Promise<boolean> {
   if (workflow.patched('budget')) await workflow.step('check budget', () => true)
@@ -43,10 +40,7 @@ async function nextRelease(workflow: WorkflowContext, request: string): Promise<
 
 await replayWorkflow(nextRelease, histories)
 
-await testWorkflow(
-  async ({ althing: { workflows } }) => {
-    const payroll = workflows.open('payroll', payrollOf(workflows.open('payment', payOne)))
-    console.log(await payroll.run(1_000))
-  },
-  { compatibility: '0.7' },
-)
+await testWorkflow(async ({ althing: { workflows } }) => {
+  const payroll = workflows.open('payroll', payrollOf(workflows.open('payment', payOne)))
+  console.log(await payroll.run(1_000))
+})

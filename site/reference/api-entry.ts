@@ -9,20 +9,15 @@ export function resolved(checker: ts.TypeChecker, symbol: ts.Symbol): ts.Symbol 
   return symbol.flags & Alias ? checker.getAliasedSymbol(symbol) : symbol
 }
 
-/** Declared by Althing, and neither hidden from its users nor deprecated. */
+/** Declared by Althing, and not hidden from its users. */
 export function isPublic(node: ts.Declaration): boolean {
   const name = ts.getNameOfDeclaration(node)
   return (
     !node.getSourceFile().isDeclarationFile &&
     !(name !== undefined && ts.isPrivateIdentifier(name)) &&
     !(ts.getCombinedModifierFlags(node) & ts.ModifierFlags.NonPublicAccessibilityModifier) &&
-    !ts.getJSDocTags(node).some(({ tagName }) => tagName.text === 'internal') &&
-    !isDeprecated(node)
+    !ts.getJSDocTags(node).some(({ tagName }) => tagName.text === 'internal')
   )
-}
-
-export function isDeprecated(node: ts.Declaration): boolean {
-  return ts.getJSDocDeprecatedTag(node) !== undefined
 }
 
 /** Callers do not see the implementation of an overloaded function. */

@@ -3,7 +3,7 @@ import path from 'node:path'
 import type ts from 'typescript-5'
 import { entryPoints } from '../../scripts/entry-points.mjs'
 import { apiFolder } from '../addresses.ts'
-import { ApiEntry, isDeprecated, resolved } from './api-entry.ts'
+import { ApiEntry, resolved } from './api-entry.ts'
 import { paragraphs } from './markup.ts'
 
 interface Page {
@@ -26,10 +26,6 @@ class ApiPages {
       const source = program.getSourceFile(path.join(root, folder, 'index.ts')) as ts.SourceFile
       const exports = checker
         .getExportsOfModule(checker.getSymbolAtLocation(source) as ts.Symbol)
-        .filter(
-          (symbol) =>
-            ![symbol, resolved(checker, symbol)].some((each) => each.declarations?.every(isDeprecated)),
-        )
         .toSorted((a, b) => a.name.localeCompare(b.name, 'en'))
         .map((symbol) => [symbol.name, resolved(checker, symbol)] as const)
       return { name, file: `${name.replaceAll('/', '-')}.md`, exports: new Map(exports), own: [] }

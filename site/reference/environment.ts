@@ -26,7 +26,6 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     ALTHING_CONFIG_KEYS_FILE: 'A file with those keys.',
     ALTHING_HOMES: 'The stores over which actors are spread, as `NAME=URL` separated by whitespace.',
     ALTHING_HOMES_FILE: 'A file with such entries. It is read again when a new home is added.',
-    ALTHING_COMPATIBILITY: 'Set it to `0.1` to run a program written for that release unchanged.',
     ALTHING_ZOOKEEPER_DIGEST: '`USER:PASSWORD` for the ZooKeeper that `althing migrate` reads.',
     'ALTHING_ZOOKEEPER_TLS{_CA,_CERT,_KEY,_SERVER_NAME}':
       'The PEM files and server name for TLS to that ZooKeeper.',
@@ -68,18 +67,21 @@ const warningCodes = [
   'ALTHING_WINDOW_SLICES',
   'ALTHING_LOST_ENTRIES',
   'ALTHING_CHANGED_STATE',
-  'ALTHING_DATE_AS_TEXT',
   'ALTHING_LOGGER',
   'ALTHING_NO_EFFECT',
   'ALTHING_SERVERLESS',
   'ALTHING_UNKNOWN_OPTION',
   'ALTHING_UNROUTABLE_ADDRESS',
 ]
+/** Accepted without effect, so the manual does not teach it. */
+const retired = 'ALTHING_COMPATIBILITY'
 const variable = /\b(?:ALTHING|OTEL)_[A-Z][A-Z\d_]*|(?<=process\.env(?:\.|\['))\w+/g
 
 /** Throws if `code` has a variable that is not described here, or lacks one that is. */
 export function environmentReference(code: string): string {
-  const used = [...new Set(code.match(variable))].filter((name) => !warningCodes.includes(name))
+  const used = [...new Set(code.match(variable))].filter(
+    (name) => name !== retired && !warningCodes.includes(name),
+  )
   const described = Object.values(sections).flatMap((rows) =>
     Object.keys(rows).map((name) => name.replace(/\{.*/, '')),
   )

@@ -3,8 +3,6 @@ import { createProgram } from '../../src/cli/program.ts'
 import { typeExamples } from '../example-types.ts'
 import type { Repository } from '../repository.ts'
 import { commandReference, portReference } from './commands.ts'
-import { compatibilityReference } from './compatibility.ts'
-import { defaultsReference } from './defaults.ts'
 import { environmentReference } from './environment.ts'
 import { errorReference, errorsFile } from './errors.ts'
 import { allMetrics, metricReference } from './metrics.ts'
@@ -15,8 +13,6 @@ const marker = '<!-- npm run fix generates the rest of this page from the source
 const generators = {
   'docs/reference/commands.md': async () => commandReference(await createProgram()),
   'docs/reference/ports.md': async () => portReference(await createProgram()),
-  'docs/reference/compatibility.md': compatibilityReference,
-  'docs/reference/defaults.md': defaultsReference,
   'docs/reference/environment.md': (repository) => environmentReference(repository.productCode()),
   'docs/reference/errors.md': (repository) => errorReference(repository.read(errorsFile)),
   'docs/reference/metrics.md': async () => metricReference(await allMetrics()),

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { testWorkflow } from 'althing/testing/workflows'
 import { fulfilment, type Partners } from './fulfilment.ts'
-import { compatibility } from './settings.ts'
 
 const order = { id: '1', item: 'apples', quantity: 3 }
 
@@ -29,7 +28,7 @@ await test('a packed order is charged and shipped once', () =>
       await orders.result('1')
       assert.deepEqual(partners.done(), ['charge', 'ship'])
     },
-    { compatibility, crashes: true },
+    { crashes: true },
   ))
 
 await test('an order that nobody packs is refunded', () =>
@@ -42,5 +41,5 @@ await test('an order that nobody packs is refunded', () =>
       await assert.rejects(orders.result('1'))
       assert.deepEqual(partners.done(), ['charge', 'refund'])
     },
-    { compatibility, crashes: true },
+    { crashes: true },
   ))

@@ -2,10 +2,10 @@ import { open, shutdown } from 'althing'
 import { createMiddleware } from 'althing/fastify'
 import { fastify } from 'fastify'
 import { isName, notAnItem, notAnOrder, notOpen, parseOrder } from './order.ts'
-import { althingUrl, compatibility, host, port } from './settings.ts'
+import { althingUrl, host, port } from './settings.ts'
 import { Shop } from './shop.ts'
 
-const althing = await open(althingUrl, { compatibility })
+const althing = await open(althingUrl)
 const shop = new Shop(althing)
 
 const app = fastify({ logger: { level: 'warn' } })

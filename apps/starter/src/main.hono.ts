@@ -6,10 +6,10 @@ import { createMiddleware } from 'althing/hono'
 import { Hono } from 'hono'
 import { bodyLimit } from 'hono/body-limit'
 import { isName, notAnItem, notAnOrder, notOpen, parseOrder } from './order.ts'
-import { althingUrl, compatibility, host, port } from './settings.ts'
+import { althingUrl, host, port } from './settings.ts'
 import { Shop } from './shop.ts'
 
-const althing = await open(althingUrl, { compatibility })
+const althing = await open(althingUrl)
 const shop = new Shop(althing)
 
 const app = new Hono()

@@ -3,11 +3,11 @@ import { Module } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { Althing, open, shutdown } from 'althing'
 import { AlthingModule } from 'althing/nest'
-import { althingUrl, compatibility, host, port } from './settings.ts'
+import { althingUrl, host, port } from './settings.ts'
 import { ShopController } from './shop-controller.nest.ts'
 import { Shop } from './shop.ts'
 
-const althing = await open(althingUrl, { compatibility })
+const althing = await open(althingUrl)
 
 @Module({
   // Answers /livez and /readyz, gives each request a deadline, and lets every provider inject Althing.

@@ -25,7 +25,7 @@ async function answer({ user, messages, durable }: ChatTurn) {
   })
 }
 
-export const althing = await open('memory:', { compatibility: '0.7' })
+export const althing = await open('memory:')
 const chat = openChat(althing, 'chat', {
   answer,
   onError,

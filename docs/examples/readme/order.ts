@@ -1,6 +1,6 @@
 import { open } from 'althing'
 
-const althing = await open('file:./data/orders', { compatibility: '0.7' })
+const althing = await open('file:./data/orders')
 
 const order = althing.workflows.open('order', async (workflow, item) => {
   await workflow.step('charge', () => console.log('charged for', item))

@@ -6,7 +6,7 @@ import { Server } from 'socket.io'
 
 const { PORT = '3001', ALTHING_URL = 'memory:', WAREHOUSE = 'http://127.0.0.1:4000' } = process.env
 const id = `shop-${PORT}`
-const althing = await open(ALTHING_URL, { compatibility: '0.7', traces: { service: 'shop' } })
+const althing = await open(ALTHING_URL, { traces: { service: 'shop' } })
 const app = express().use(createMiddleware({ althing }))
 
 app.get('/stock', async (_, response) => {

@@ -17,8 +17,7 @@ export async function roomsHaveOneGuest(sim: Sim, isMended: boolean): Promise<vo
     confirmed.set(room, guest)
     return new Response('sent')
   })
-  const main = async () =>
-    createBooking(await open('althing://store:7400', { compatibility: '0.7' }), { isMended })
+  const main = async () => createBooking(await open('althing://store:7400'), { isMended })
   sim.start('hotel-a', main, { host: 'hotel' })
   sim.start('hotel-b', main, { host: 'hotel' })
 

@@ -15,15 +15,15 @@ export const orders: readonly Order[] = [
 /** A customer pays the price if the order went through, and nothing otherwise. */
 export async function customersPayOnce(sim: Sim, isMended: boolean): Promise<void> {
   const url = 'althing://store:7400'
-  sim.start('shop', async () => createCheckout(await open(url, { compatibility: '0.7' }), { isMended }))
-  sim.start('payments', async () => createPayments(await open(url, { compatibility: '0.7' })))
+  sim.start('shop', async () => createCheckout(await open(url), { isMended }))
+  sim.start('payments', async () => createPayments(await open(url)))
 
   const place = (order: Order) =>
     statusOf('http://shop/orders', { method: 'POST', body: JSON.stringify(order) })
   const statuses = await Promise.all(orders.map(place))
 
   await sim.heal()
-  const althing = await open(url, { compatibility: '0.7' })
+  const althing = await open(url)
   for (const [i, { id, cents }] of orders.entries()) {
     const [paid, due] = [await paidCents(althing, id), statuses[i] === 201 ? cents : 0]
     assert(paid === due, `the customer paid ${paid} cents for ${id}, but owed ${due}`)

@@ -21,9 +21,9 @@ export async function providerNeverBlocks(sim: Sim, isMended: boolean): Promise<
     assert(count <= providerMailsPerMinute, `${count} mails in a minute: the provider blocks the account`)
     return new Response('sent')
   })
-  sim.start('mailer', async () => runMailer(await open(url, { compatibility: '0.7' }), { isMended }))
+  sim.start('mailer', async () => runMailer(await open(url), { isMended }))
 
-  await sim.run('site', async () => signUpsOf(await open(url, { compatibility: '0.7' })).publishMany(signUps))
+  await sim.run('site', async () => signUpsOf(await open(url)).publishMany(signUps))
 
   await sim.until(() => new Set(addressByKey.values()).size === signUps.length, '8m')
   assert.equal(addressByKey.size, signUps.length)

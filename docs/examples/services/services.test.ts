@@ -49,7 +49,7 @@ function expectReport(report: string, check: RegExp, lastNote: RegExp) {
 
 describe('checkout', () => {
   test('an ordinary test passes in spite of the bug, even with double clicks', async () => {
-    await using althing = await open('memory:', { compatibility: '0.7' })
+    await using althing = await open('memory:')
     stubFetch(createPayments(althing))
     const checkout = createCheckout(althing)
 
@@ -79,7 +79,7 @@ describe('checkout', () => {
 
 describe('booking', () => {
   test('an ordinary test passes in spite of the bug, even if two guests book at once', async () => {
-    await using althing = await open('memory:', { compatibility: '0.7' })
+    await using althing = await open('memory:')
     const mails = stubFetch()
     const booking = createBooking(althing)
     const guestOfRoom = async () => (await booking(new Request('http://hotel/101'))).json()
@@ -101,7 +101,7 @@ describe('booking', () => {
 
 describe('mailer', () => {
   test('an ordinary test passes in spite of the bug: a rush of sign-ups is held back', async () => {
-    await using althing = await open('memory:', { compatibility: '0.7' })
+    await using althing = await open('memory:')
     const mails = stubFetch()
     const stop = new AbortController()
     const mailer = runMailer(althing, { signal: stop.signal })

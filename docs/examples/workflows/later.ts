@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import { open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 
 const reminders = althing.workflows.open('reminder', async (workflow, to: string) => {
   await workflow.step('mail', () => `reminded ${to}`)

@@ -2,7 +2,7 @@ import assert from 'node:assert'
 import { reject, type WorkflowContext } from 'althing/workflows'
 import { open } from 'althing'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 
 const orders = althing.workflows.open('order', async (workflow, item: string) => {
   const price = await workflow.step('price', () => 30)

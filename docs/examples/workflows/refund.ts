@@ -37,5 +37,5 @@ for (const amount of [4, 50])
       await assert.rejects(rentals.run(null), amount > 10 ? /not enough money/ : /no bike/)
       assert.equal(await wallets.call('ada', 'balance'), 10)
     },
-    { compatibility: '0.7', crashes: true },
+    { crashes: true },
   )

@@ -2,7 +2,7 @@ import assert from 'node:assert'
 import { open } from 'althing'
 import { z } from 'zod'
 
-const althing = await open('memory:', { compatibility: '0.7' })
+const althing = await open('memory:')
 let mail = (_link: string): void => {}
 const mailed = new Promise<string>((resolve) => (mail = resolve))
 

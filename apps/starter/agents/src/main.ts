@@ -10,7 +10,7 @@ import { bodyLimit } from 'hono/body-limit'
 import { historyOf, openAgents, save } from './agents.ts'
 import { openTurns } from './turns.ts'
 
-const althing = await open(process.env.ALTHING_URL || 'file:./data/store', { compatibility: '0.7' })
+const althing = await open(process.env.ALTHING_URL || 'file:./data/store')
 const agents = openAgents(althing)
 await agents.host()
 const chat = openTurns(althing, agents)

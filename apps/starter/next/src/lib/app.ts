@@ -7,10 +7,10 @@ import { wake } from './wake.ts'
 
 const getAlthing = once('althing', async () => {
   // The development server keeps running, so it works all the time.
-  if (process.env.NODE_ENV !== 'production') return await open('file:./data/store', { compatibility: '0.7' })
+  if (process.env.NODE_ENV !== 'production') return await open('file:./data/store')
   // Without these, no work would ever be woken.
   for (const name of ['APP_URL', 'CRON_SECRET']) setting(name)
-  return await open(setting('DATABASE_URL'), { compatibility: '0.7', serverless: { wake } })
+  return await open(setting('DATABASE_URL'), { serverless: { wake } })
 })
 
 /** Open all your workflows, queues and schedules here. `/api/work` runs only those that are defined. */
