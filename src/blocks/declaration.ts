@@ -32,8 +32,6 @@ export interface GroupFamily {
 
 /** The command that follows from a table of operations. */
 interface CommandGroup {
-  /** Default: the table's name, which otherwise becomes an alias. */
-  readonly name?: string
   readonly alias?: string
   readonly heading?: string
   /** Subcommands that are more than an operation. */

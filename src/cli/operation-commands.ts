@@ -15,8 +15,7 @@ const extensions: NonNullable<Block['commandGroups']> = declared('commandGroups'
 
 /** Adds `althing BLOCK OPERATION …` for all that the blocks declare, or for the one that is called. A command of that name that is there already stays. */
 export async function operationCommands(called: string): Promise<readonly ((program: Command) => void)[]> {
-  const [meant = called] =
-    Object.entries(extensions).find(([, { name, alias }]) => [name, alias].includes(called)) ?? []
+  const [meant = called] = Object.entries(extensions).find(([, { alias }]) => alias === called) ?? []
   const declared = await declaredOperations(meant)
   return await Promise.all(
     declared.map(async ([block, { about, operations }]) => {
@@ -25,15 +24,12 @@ export async function operationCommands(called: string): Promise<readonly ((prog
         parent: Command,
       ) => void)[]
       return (program: Command): void => {
-        const name = extension?.name ?? dashed(block)
+        const name = dashed(block)
         if (program.commands.some((command) => command.name() === name)) return
         const parent = program.command(name).description(about)
         if (extension?.isWhole !== true)
-          for (const [each, operation] of Object.entries(operations)) {
-            const show = called === name ? undefined : operation.olderShow?.bind(operation)
-            registerOperation(parent, each, show ? { ...operation, show } : operation)
-          }
-        if (extension?.name !== undefined) parent.alias(dashed(block))
+          for (const [each, operation] of Object.entries(operations))
+            registerOperation(parent, each, operation)
         if (extension?.alias !== undefined) parent.alias(extension.alias)
         for (const register of more) register(parent)
       }

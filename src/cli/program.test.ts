@@ -3,7 +3,7 @@ import { createProgram, withOverview } from './program.ts'
 
 test.each([
   ['queues', 'queues list'],
-  ['tx --json', 'tx list --json'],
+  ['queue --json', 'queue list --json'],
   ['compute --url memory:', 'compute status --url memory:'],
   ['config', 'config list'],
   ['queues --help', 'queues --help'],

@@ -18,7 +18,7 @@ afterAll(() => Promise.all([browser.close(), postgres.stop()]))
 
 async function visit(schema: string) {
   const url = `${postgres.url}?schema=${schema}`
-  const althing = await open(url, { compatibility: '0.5', timeout: '1m' })
+  const althing = await open(url, { timeout: '1m' })
   const { page } = browser
   onTestFinished(() => page.goto('about:blank').then(() => althing.close()))
   const site = (await serveConsole({ althing, listen: '127.0.0.1:0', alerts: false })).url

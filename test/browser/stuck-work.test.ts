@@ -19,7 +19,7 @@ const lines: string[] = []
 const logger = { log: (_level: string, message: string) => void lines.push(message) }
 
 async function start(): Promise<Althing> {
-  const althing = await open(postgres.url, { compatibility: '0.6', timeout: '1m', logger })
+  const althing = await open(postgres.url, { timeout: '1m', logger })
   onTestFinished(() => althing.close())
   return althing
 }

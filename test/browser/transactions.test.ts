@@ -22,7 +22,7 @@ test('an operator finds a transaction in doubt, and can do only what is safe', a
   await page.locator('[data-test=transactions]', { hasText: 'Parked' }).getByRole('link').click()
   await page.locator('[data-test=steps]', { hasText: 'account <b>frozen</b>' }).waitFor()
   expect(await page.locator('.view-head button').allTextContents()).toEqual(['Retry now', 'Done by hand'])
-  const cancel = Child.command(['tx', 'cancel', 'order', id, '--url', cluster.url])
+  const cancel = Child.command(['workflows', 'cancel', 'order', id, '--url', cluster.url])
   expect([(await cancel.ending()).code, cancel.errors]).toEqual([
     1,
     expect.stringContaining('safe actions: retry, skip'),

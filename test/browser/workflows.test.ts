@@ -20,7 +20,7 @@ beforeAll(async () => void (browser = await TestBrowser.start()))
 afterAll(() => browser.close().then(removeScratchFolders))
 
 async function serve() {
-  const althing = await open(`file:${scratchFolder('workflows')}`, { compatibility: '0.6', timeout: '1m' })
+  const althing = await open(`file:${scratchFolder('workflows')}`, { timeout: '1m' })
   const { page } = browser
   onTestFinished(() => page.goto('about:blank').then(() => althing.close()))
   const { url } = await serveConsole({ althing, listen: '127.0.0.1:0', alerts: false })

@@ -21,7 +21,7 @@ test('shows the traces and logs of its own process and of others, and closes wit
   other.logs.write('{"msg":"from the other"}')
   await other.close()
   althing.logs.write('{"msg":"from itself"}')
-  for (const path of ['metrics', 'api/v1/transactions', 'api/v1/snapshot']) await read(url + path)
+  for (const path of ['metrics', 'api/v1/workflows', 'api/v1/snapshot']) await read(url + path)
   await trace('order', () => althing.queues.open('mails').add('hello'))
   await expect.poll(() => read(`${url}api/v1/traces`)).toContain('order')
   // The console's own calls leave no traces.

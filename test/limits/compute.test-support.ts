@@ -131,7 +131,7 @@ const runSaga = async (
   const flow = transactions.open('a', async (saga) => void (await atOnce(count, (i) => each(saga, `n${i}`))))
   const { id } = await flow.start(null)
   for (;;) {
-    const [{ endMs, parked } = {}] = (await transactions.search()).transactions
+    const [{ endMs, parked } = {}] = (await transactions.search()).runs
     if (parked !== undefined) throw new AlthingError('failed', `parked: ${parked}`)
     if (endMs !== undefined) return await flow.result(id)
     await pause(world, 50)

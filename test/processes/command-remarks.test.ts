@@ -5,11 +5,6 @@ afterAll(killAllChildren)
 
 test.each([
   ['resilience limit later 5', 'set the rate limit of later to 5 calls per period', 'no running process'],
-  [
-    'transactions bulk retry parked --name none',
-    'retry accepted for 0; does not apply to 0; failed for 0',
-    'no workflow',
-  ],
 ])('althing %s keeps its remark out of the output', async (command, output, remark) => {
   const child = Child.command([...command.split(' '), '--url', 'memory:'])
   await child.ending()

@@ -81,7 +81,7 @@ test(`after ${kills} kills, no thread is stranded`, async () => {
   expect(results.sort()).toEqual([...last.values()].sort())
   expect(new Set(all.map(({ call, key }) => `${call} ${key}`)).size).toBe(last.size)
   expect(all.length - last.size).toBeGreaterThan(kills)
-  expect((await althing.workflows.unfinished()).transactions).toEqual([])
+  expect((await althing.workflows.unfinished()).runs).toEqual([])
   console.log(
     `${kills} kills: ${last.size / 3} turns, and ${all.length - last.size} interrupted calls ran again`,
   )

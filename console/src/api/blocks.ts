@@ -31,8 +31,8 @@ export const blocks = Object.fromEntries(
 export const quick = {
   caches: () => blocks.caches.list({ quick: true }),
   compute: () => blocks.compute.status({ quick: true }),
-  workflows: () => blocks.transactions.list({ quick: true }),
-  workflowCounts: () => blocks.transactions.list({ quick: true, limit: 0 }),
+  workflows: () => blocks.workflows.list({ quick: true }),
+  workflowCounts: () => blocks.workflows.list({ quick: true, limit: 0 }),
 }
 
 function ask(

@@ -4,7 +4,6 @@ import type { EngineView } from '../../../src/server/console/engine-monitor.ts'
 import type { KeyValueView } from '../../../src/server/http/store/key-value-view.ts'
 import type { GatewayServiceView } from '../../../src/blocks/gateway/gateway.ts'
 import type { GatewayMetrics } from '../../../src/blocks/gateway/gateway-metrics.ts'
-import type { InstanceView } from '../../../src/blocks/gateway/balancing/gateway-policy.ts'
 import type { RouteRecord } from '../../../src/blocks/gateway/requests/recent-routes.ts'
 
 export type { ProcessVersion } from '../../../src/server/diagnosis/process-versions.ts'
@@ -91,9 +90,7 @@ export interface GatewayStats {
   /** What it stands before. */
   readonly service: string
   readonly metrics: GatewayMetrics
-  /** Absent: a gateway of an older version. */
-  readonly services?: readonly Pick<GatewayServiceView, 'service' | 'instances'>[]
-  readonly instances: readonly InstanceView[]
+  readonly services: readonly Pick<GatewayServiceView, 'service' | 'instances'>[]
   /** Newest first. */
   readonly recentRoutes: readonly RouteRecord[]
 }

@@ -53,7 +53,7 @@ function gateway(id: string, stats: Partial<GatewayStats> | null): GatewayEntry 
   return {
     id,
     address: id,
-    stats: { address: id, service: 'agora', metrics, instances: [], recentRoutes: [], ...stats },
+    stats: { address: id, service: 'agora', metrics, services: [], recentRoutes: [], ...stats },
   }
 }
 
@@ -90,8 +90,8 @@ test('the newest 50 routes of all gateways together are shown', () => {
 
 test('an instance that two gateways know is one, in the worse of its states', () => {
   const summary = summarise([
-    gateway('a', { instances: [upstream('w10', 1), upstream('w2', 1)] }),
-    gateway('b', { instances: [upstream('w2', 4, 'ejected')] }),
+    gateway('a', { services: [{ service: 'agora', instances: [upstream('w10', 1), upstream('w2', 1)] }] }),
+    gateway('b', { services: [{ service: 'agora', instances: [upstream('w2', 4, 'ejected')] }] }),
   ])
   expect(summary.upstreams).toMatchObject([
     { id: 'w2', sessions: 5, state: 'ejected', tunnels: 4 },

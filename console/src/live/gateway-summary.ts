@@ -57,11 +57,8 @@ export function percentile(sorted: readonly number[], share: number): number {
   return sorted[Math.max(0, Math.ceil(sorted.length * share) - 1)] ?? 0
 }
 
-/** Gateways of an older version stand before one service, and tell of its instances alone. */
-function upstreamsOf({ services, service, instances }: GatewayStats): Upstream[] {
-  return (services ?? [{ service, instances }]).flatMap((each) =>
-    each.instances.map((view) => ({ ...view, service: each.service })),
-  )
+function upstreamsOf({ services }: GatewayStats): Upstream[] {
+  return services.flatMap((each) => each.instances.map((view) => ({ ...view, service: each.service })))
 }
 
 function mergedUpstreams(stats: readonly GatewayStats[]): Upstream[] {

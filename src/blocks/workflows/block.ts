@@ -6,7 +6,7 @@ import { workflowInventory } from './workflow-inventory.ts'
 import type { TopicMoverOptions } from '../../server/migration/log-mover.ts'
 import type { RunMover } from '../../server/migration/run-mover.ts'
 
-// Keys, routes and metrics keep the name `transactions`, under which they were released. That block extends the service.
+// The block `transactions` extends this one's service. Both share its name in their keys and metrics.
 export const workflows = {
   adapters: { workflows: () => workflowAdapters },
   permissions: { workflows: { write: ['transactions/', 'queues/transactions%2F'] } },
@@ -14,12 +14,10 @@ export const workflows = {
   movers: { runs: (options: TopicMoverOptions): RunMover => new TableRunMover(options) },
   formatSteps: { runs: async () => (await import('./adapters/leveled/upgrade-runs.ts')).runsToTables },
   reserve: { workflows: { inFlight: ['transactions/open/'], upkeep: ['transactions/(index|list)-repair$'] } },
-  operations: { transactions: () => import('./operations/workflow-operations.ts') },
-  metrics: { transactions: (): ServerModule => import('./server/workflow-metrics.ts') },
+  operations: { workflows: () => import('./operations/workflow-operations.ts') },
+  metrics: { workflows: (): ServerModule => import('./server/workflow-metrics.ts') },
   commandGroups: {
-    transactions: {
-      name: 'workflows',
-      alias: 'tx',
+    workflows: {
       more: [async (): LateCommand => (await import('./cli/workflow-commands.ts')).registerWorkflowCommands],
     },
   },

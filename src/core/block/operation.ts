@@ -66,8 +66,6 @@ export interface Operation<Input extends Fields = Fields, Answer extends z.ZodTy
   show?(answer: Sent<z.output<Answer>>, input: Given<Input>, nowMs: number): string
   /** Text that precedes that of `show`. It goes to standard error, so that scripts can rely on the output. */
   remark?(answer: Sent<z.output<Answer>>, input: Given<Input>): string
-  /** Replaces `show` under the older names of a renamed command. */
-  olderShow?(answer: Sent<z.output<Answer>>): string
   run(desk: Desk, input: Given<Input>, call: OperationCall): Promise<Sent<z.output<Answer>>>
 }
 
@@ -82,8 +80,6 @@ export interface BlockOperations {
   readonly about: string
   /** In the OpenAPI document. Default: the block's name. */
   readonly tag?: string
-  /** Its routes answer under this name too. */
-  readonly alias?: string
   readonly operations: Readonly<Record<string, Operation>>
 }
 

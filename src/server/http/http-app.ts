@@ -136,8 +136,7 @@ export function createHttpApp(http: AppContext, routes: readonly Route[], option
 
 function mount(app: App, route: Route, http: AppContext): void {
   const changesState = route.method !== 'get' && route.isRead !== true
-  const paths = route.alias === undefined ? [route.path] : [route.path, route.alias]
-  app.on(route.method.toUpperCase(), paths.map(honoPath), traced(route), async (context) => {
+  app.on(route.method.toUpperCase(), honoPath(route.path), traced(route), async (context) => {
     context.set('route', route)
     if (/^\/(api|v1)\//.test(route.path)) http.access.checkOrigin(context.req.raw, changesState)
     try {

@@ -9,7 +9,7 @@ const bodyBytesMax = 8 * 1_024
 /** The routes of a block, as they follow from what it declares. */
 export function operationRoutes(
   block: string,
-  { tag = block, alias, operations }: BlockOperations,
+  { tag = block, operations }: BlockOperations,
   desk: Desk,
 ): readonly Route[] {
   return Object.entries(operations).map(([name, operation]) => {
@@ -20,15 +20,13 @@ export function operationRoutes(
     const others = fieldsOf(input, (field) => !isInPath(field))
     const hasBody =
       (method === 'post' || method === 'put') && others !== undefined && operation.bytesMax !== 0
-    const otherPath = alias && `/api/v1${path.replace(block, alias)}`
     return {
       method,
       path: `/api/v1${path}`,
-      alias: otherPath,
       id: operation.id ?? `${block}.${name}`,
       tag,
       summary: operation.summary.charAt(0).toUpperCase() + operation.summary.slice(1),
-      description: operation.description ?? (otherPath && `Also served at \`${otherPath}\`.`),
+      description: operation.description,
       params: params === undefined ? undefined : z.object(params),
       ...(hasBody
         ? { body: { json: z.strictObject(others), bytesMax: operation.bytesMax ?? bodyBytesMax } }

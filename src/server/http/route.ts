@@ -38,8 +38,6 @@ export interface Route {
   readonly method: Method
   /** As in OpenAPI: `/api/v1/kv/{key}`. A parameter is one segment, or, as the last one, all the rest of the path. */
   readonly path: string
-  /** Another path that serves the same. */
-  readonly alias?: string | undefined
   readonly id: string
   readonly tag: string
   readonly summary: string

@@ -253,7 +253,7 @@ export const populations: Partial<Record<string, Population | string>> &
     settle: ({ workflows }) =>
       expect
         .poll(async () =>
-          (await workflows.unfinished({ limit: 2_000 })).transactions.every(({ steps }) => steps.length > 0),
+          (await workflows.unfinished({ limit: 2_000 })).runs.every(({ steps }) => steps.length > 0),
         )
         .toBe(true),
   },

@@ -27,7 +27,7 @@ function ask(user, text) {
   return chat.handle(new Request('http://127.0.0.1/chat', { method: 'POST', body }), { user, messages })
 }
 
-const turnOf = async (key) => (await althing.workflows.search({ name: 'turn', key })).transactions[0].id
+const turnOf = async (key) => (await althing.workflows.search({ name: 'turn', key })).runs[0].id
 
 const textsOf = async (user) =>
   (await historyOf(agents, user)).map(({ parts }) => parts.map(({ text = '' }) => text).join(''))

@@ -19,7 +19,7 @@ const limit = 20
 const finders: Record<Work['kind'], (prefix: string) => Promise<readonly Match[]>> = {
   actor: (prefix) => blocks.actors.find({ prefix, limit }),
   async workflow(prefix) {
-    const { found } = await blocks.transactions.find({ prefix, limit })
+    const { found } = await blocks.workflows.find({ prefix, limit })
     return found.map((each) => ({ ...each, badge: <WorkflowBadge {...each} /> }))
   },
   async job(prefix) {

@@ -11,7 +11,7 @@ export interface Asked {
 }
 
 export type Query = Pick<
-  Parameters<typeof blocks.transactions.bulk>[0],
+  Parameters<typeof blocks.workflows.bulk>[0],
   | 'state'
   | 'name'
   | 'key'
@@ -53,16 +53,16 @@ export function applyToOne(
   run: Run,
   { action, force, step, result, reason, repeat, keep }: Asked,
 ): Promise<unknown> {
-  const { transactions } = blocks
-  if (action === 'terminate') return transactions.terminate({ ...run, reason })
-  if (action === 'resume') return transactions.resume({ ...run, repeat, keep, skip: step, result })
-  if (action === 'restart') return transactions.restart({ ...run, step })
-  if (step !== undefined) return transactions.skipStep({ ...run, step, result })
-  return transactions[force === true ? 'forceCancel' : action](run)
+  const { workflows } = blocks
+  if (action === 'terminate') return workflows.terminate({ ...run, reason })
+  if (action === 'resume') return workflows.resume({ ...run, repeat, keep, skip: step, result })
+  if (action === 'restart') return workflows.restart({ ...run, step })
+  if (step !== undefined) return workflows.skipStep({ ...run, step, result })
+  return workflows[force === true ? 'forceCancel' : action](run)
 }
 
 export async function previewOne(run: Run, { action, step, result, repeat, keep }: Asked): Promise<Plan> {
-  const { resume, restart, skipPlan } = blocks.transactions
+  const { resume, restart, skipPlan } = blocks.workflows
   const dry = { ...run, dryRun: true }
   const {
     repeats = [],
@@ -96,7 +96,7 @@ export async function applyToAll(
   let cursor: string | undefined
   let note: string | undefined
   do {
-    const page = await blocks.transactions.bulk({ ...query, ...asked, cursor, limit: 100 })
+    const page = await blocks.workflows.bulk({ ...query, ...asked, cursor, limit: 100 })
     sum.changed += page.changed
     sum.unchanged += page.unchanged
     sum.failed += page.failed.length

@@ -23,7 +23,7 @@ const states: readonly CountedState[] = [
 
 /** Every workflow that has runs or workers, or only the one with this name. */
 export function Definitions({ name: only }: { readonly name: string | undefined }) {
-  const { value, problem } = usePolled(blocks.transactions.definitions, 5_000)
+  const { value, problem } = usePolled(blocks.workflows.definitions, 5_000)
   const items = value?.definitions.filter(({ name, kind }) =>
     only === undefined ? !isCommitProtocol(kind) : name === only,
   )

@@ -1,7 +1,7 @@
 import type { WorkflowKind } from '../../../../src/blocks/workflows/model/workflow-status.ts'
 
-/** The word depends on the `compatibility` setting of the server. */
-export function isPlainWorkflow(kind: WorkflowKind | undefined): boolean {
+/** During a rolling deploy, a node that is not upgraded yet may answer with the stored kind, `saga`. */
+export function isPlainWorkflow(kind: WorkflowKind | 'saga' | undefined): boolean {
   return kind === 'workflow' || kind === 'saga'
 }
 

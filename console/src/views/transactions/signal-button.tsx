@@ -19,7 +19,7 @@ export function SignalButton({ history: { name, id, steps }, onSent }: SignalBut
   const send = async (chosen: string) => {
     setSignal(undefined)
     await attempt(async () => {
-      const { isNew } = await blocks.transactions.signal({
+      const { isNew } = await blocks.workflows.signal({
         name,
         id,
         signal: chosen,

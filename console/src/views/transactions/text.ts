@@ -103,8 +103,7 @@ export const t = textsOf(
     forceMeaning:
       'All steps with a compensation will be undone, although the workflow is past its point of no return.',
     giveUp: 'Cancel for good',
-    giveUpMeaning:
-      'The failed workflow no longer shows in doctor, and a bulk resume leaves it alone. It must have run with compatibility 0.5 or later.',
+    giveUpMeaning: 'The failed workflow no longer shows in doctor, and a bulk resume leaves it alone.',
     skipFailed: 'Skip the failed step',
     skipFailedMeaning:
       'The workflow resumes. This step is not run again, and returns the result that you give.',
@@ -253,8 +252,7 @@ export const t = textsOf(
     force: '强制回滚',
     forceMeaning: '即使工作流已越过不可回退点，所有带补偿的步骤也会被撤销。',
     giveUp: '彻底取消',
-    giveUpMeaning:
-      '这个失败的工作流不再出现在 doctor 中，批量恢复也会略过它。它必须是以 compatibility 0.5 或更高运行的。',
+    giveUpMeaning: '这个失败的工作流不再出现在 doctor 中，批量恢复也会略过它。',
     skipFailed: '跳过失败的步骤',
     skipFailedMeaning: '工作流将恢复运行。该步骤不会再执行，并返回你给出的结果。',
     skipStep: '跳过步骤',

@@ -33,7 +33,7 @@ const shortChars = 80
 export function TransactionView({ name, id }: { readonly name: string; readonly id: string }) {
   const [offset, setOffset] = useState(0)
   const { value, problem, refresh } = usePolled(
-    useCallback(() => blocks.transactions.history({ name, id, offset, last: pageSize }), [name, id, offset]),
+    useCallback(() => blocks.workflows.history({ name, id, offset, last: pageSize }), [name, id, offset]),
   )
   const [choice, setChoice] = useState<Choice>()
   const carryOut = async (asked: Asked) => {

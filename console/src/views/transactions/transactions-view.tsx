@@ -18,6 +18,7 @@ import { applyToAll, type Asked, type Query } from './actions.ts'
 import { Definitions } from './definitions.tsx'
 import { type Filters, filtersIn, rareFilters } from './run-filters.ts'
 import { isCommitProtocol, isPlainWorkflow } from './run-kind.ts'
+import { runsOf } from './runs-of.ts'
 import { keyLink, RunLink, tagLinks } from './run-links.tsx'
 import { t } from './text.ts'
 import { retriedError, StateBadge, TransactionView } from './transaction-view.tsx'
@@ -122,7 +123,7 @@ function FilterFields({ state }: { readonly state: State }) {
 function Unfinished() {
   const { value, problem } = usePolled(quick.workflows)
   const isShown = ({ kind }: WorkflowStatus) => isCommitProtocol(kind)
-  const listed = value?.transactions ?? []
+  const listed = runsOf(value)
   // Counts have no kind, so a name without a listed run appears too.
   const counts = value?.counts.filter(({ name }) => {
     const runs = listed.filter((each) => each.name === name)
@@ -161,12 +162,12 @@ function Found({ filters, state, isOverview }: FoundProps) {
   const query = { ...filters, state: state === 'all' ? undefined : state }
   const { value, problem, refresh } = usePolled(
     useCallback(
-      () => blocks.transactions.search({ ...query, order: 'newest', limit: pageSize, cursor }),
+      () => blocks.workflows.search({ ...query, order: 'newest', limit: pageSize, cursor }),
       [cursor],
     ),
     5_000,
   )
-  const runs = value?.transactions ?? []
+  const runs = runsOf(value)
   const pager = (text: string, to: string | undefined) => (
     <button class="button" type="button" onClick={() => setCursor(to)}>
       {text}

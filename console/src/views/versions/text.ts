@@ -3,13 +3,11 @@ import { textsOf } from '../../text/language.ts'
 export const t = textsOf(
   {
     title: 'Versions',
-    about:
-      'The version of Althing in each node, actor host and worker. Releases up to 0.3.0 are too old to say.',
+    about: 'The version of Althing in each node, actor host and worker.',
     none: 'No actor host or worker is running.',
     processes: 'Processes',
     process: 'Process',
     version: 'Version',
-    setting: 'Compatibility',
     runs: 'Runs',
     tooOld: 'too old to say',
     node: 'node',
@@ -24,12 +22,11 @@ export const t = textsOf(
   },
   {
     title: '版本',
-    about: '每个节点、Actor 宿主和 worker 运行的 Althing 版本。0.3.0 及更早的版本无法报告版本号。',
+    about: '每个节点、Actor 宿主和 worker 运行的 Althing 版本。',
     none: '没有正在运行的 Actor 宿主或 worker。',
     processes: '进程',
     process: '进程',
     version: '版本',
-    setting: '兼容性设置',
     runs: '运行内容',
     tooOld: '版本过旧，无法报告',
     node: '节点',

@@ -23,11 +23,10 @@ export function VersionsView() {
         title={t('processes')}
         test="versions"
         items={value?.processes ?? []}
-        keyOf={({ name, version, compatibility }) => `${name} ${version} ${compatibility}`}
+        keyOf={({ name, version }) => `${name} ${version}`}
         columns={[
           [t('process'), ({ name }) => name, 'break'],
           [t('version'), ({ version }) => version ?? <Badge tone="warn">{t('tooOld')}</Badge>],
-          [t('setting'), ({ compatibility }) => compatibility ?? '–'],
           [
             t('runs'),
             ({ roles }) => roles.map(({ kind, name }) => `${t(kind)} ${name}`).join(' · '),

@@ -13,6 +13,7 @@ import { formatCount, formatDuration, formatRate, none } from '../../text/format
 import { locale } from '../../text/language.ts'
 import { addressOf } from '../queues/queue-place.ts'
 import { isCommitProtocol } from '../transactions/run-kind.ts'
+import { runsOf } from '../transactions/runs-of.ts'
 import { t } from './text.ts'
 import {
   actorRows,
@@ -49,15 +50,11 @@ const readSchedules = async () =>
   scheduleRows(await blocks.cron.list({ limit: maxSchedules }), snapshot.value?.findings ?? [])
 
 async function readWorkflows(): Promise<WorkRow[]> {
-  const all = (await blocks.transactions.definitions()).definitions
+  const all = (await blocks.workflows.definitions()).definitions
   const definitions = all.filter(({ kind }) => !isCommitProtocol(kind))
   if (definitions.length === 0) return []
   const newest = { order: 'newest', newerThan: `${startsWindowMs}ms`, limit: maxStarts } as const
-  return workflowRows(
-    definitions,
-    (await blocks.transactions.search(newest)).transactions,
-    clusterNowMs.value,
-  )
+  return workflowRows(definitions, runsOf(await blocks.workflows.search(newest)), clusterNowMs.value)
 }
 
 function useTopics(): () => Promise<WorkRow[]> {

@@ -5,13 +5,12 @@ import type { RunParts } from '../commits/run-parts.ts'
 import { queueOf } from '../model/run-record.ts'
 import { turnQueueOf } from '../storage/run-jobs.ts'
 import { countedStates, type RunCounts } from '../storage/run-search.ts'
-import { statusOf, worded, type WorkflowStatus } from '../model/workflow-status.ts'
+import { statusOf, type WorkflowStatus } from '../model/workflow-status.ts'
 
 export interface WorkflowWorker {
   readonly program: string
   /** Absent if the process is too old to say. */
   readonly version?: string | undefined
-  readonly compatibility?: string | undefined
 }
 
 /** A name that has runs or workers. */
@@ -49,11 +48,11 @@ export async function listDefinitions(parts: RunParts, call: CallOptions): Promi
   return (await Promise.all(definitions)).flat().sort((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-async function storedDefinitions({ runs, world }: RunParts, call: CallOptions): Promise<Stored[]> {
+async function storedDefinitions({ runs }: RunParts, call: CallOptions): Promise<Stored[]> {
   const any = { started: { fromMs: -Infinity, toMs: Infinity }, matches: () => true, limit: 1 }
   const withKind = async (counts: RunCounts): Promise<Stored> => {
     const [run] = (await runs.search.page({ ...any, name: counts.name }, call)).runs
-    return { ...counts, kind: run && worded(world, statusOf(run.path, run.record)).kind }
+    return { ...counts, kind: run && statusOf(run.path, run.record).kind }
   }
   return await Promise.all((await runs.search.counts(call)).map(withKind))
 }
@@ -73,7 +72,7 @@ async function workersOf(
 ): Promise<WorkflowWorker[]> {
   const workers = new Map<string, WorkflowWorker>()
   for (const queue of queues)
-    for await (const { program, althing, compatibility } of jobs.workers?.(queue, call) ?? [])
-      workers.set(program, { program, version: knownVersion(althing) ?? undefined, compatibility })
+    for await (const { program, althing } of jobs.workers?.(queue, call) ?? [])
+      workers.set(program, { program, version: knownVersion(althing) ?? undefined })
   return [...workers.values()].sort((a, b) => (a.program < b.program ? -1 : 1))
 }

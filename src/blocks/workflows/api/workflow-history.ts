@@ -56,7 +56,7 @@ export interface WorkflowHistory extends Omit<WorkflowStatus, 'steps'> {
   readonly startedBy?: { readonly kind: 'actor' | 'workflow'; readonly name: string; readonly id: string }
   /** How often it was resumed after its end. Absent if never. */
   readonly resumes?: number
-  /** The run number. It starts at 1, and each `continueAsNew` increments it. So does replacing an ended run, from `'0.7'` on. */
+  /** The run number. It starts at 1, and each `continueAsNew` increments it. So does replacing an ended run. */
   readonly run: number
   readonly patches: readonly string[]
   readonly steps: readonly StepHistory[]
@@ -112,7 +112,7 @@ function datedValues({ input, steps }: RunRecord): Pick<WorkflowHistory['replay'
   return Object.keys(dated).length === 0 ? {} : { dated }
 }
 
-/** A history of any release. Earlier ones lack `runState`. */
+/** A history that was saved as JSON. A replay needs no `runState`. */
 export type SavedHistory = Omit<WorkflowHistory, 'runState'> & Partial<Pick<WorkflowHistory, 'runState'>>
 
 /** A running workflow with these steps. Throws `invalid-argument`. */

@@ -1,8 +1,6 @@
 import type { Duration } from '../../../core/base/duration.ts'
-import type { Lenient } from '../../../core/base/lenient.ts'
 import { checkedName, shortText } from '../../../core/block/names.ts'
 import { callOptions } from '../../../core/contracts/call-options.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { checkOneOf } from '../../../core/contracts/log-arguments.ts'
@@ -18,7 +16,6 @@ import type { FoundRun, RunQuery } from '../storage/run-search.ts'
 import {
   runStateOf,
   statusOf,
-  worded,
   type WorkflowState,
   workflowStates,
   type WorkflowStatus,
@@ -28,8 +25,8 @@ import {
 export interface WorkflowQuery extends CallOptions {
   /** Matches only workflows with this name. */
   readonly name?: string
-  /** Matches only workflows in this state. */
-  readonly state?: (typeof searchStates)[number]
+  /** Matches only runs with this `runState`, or those that are `open`, `failing`, `aborted` or `unresolved`. */
+  readonly state?: WorkflowState | SearchState
   /** Matches only workflows that were started with this `key`. */
   readonly key?: string
   /** Matches only workflows that have all of these tags. */
@@ -52,15 +49,6 @@ export interface WorkflowQuery extends CallOptions {
   readonly cursor?: string
 }
 
-/** A {@link WorkflowQuery} that takes every state of a run. */
-export interface WorkflowRunQuery extends Omit<WorkflowQuery, 'state'> {
-  /**
-   * Matches only runs with this `runState`, or those that are `open`, `failing`, `aborted` or `unresolved`. Before
-   * `compatibility: '0.7'`, `running` and `compensating` also match queued and parked runs.
-   */
-  readonly state?: WorkflowState | SearchState
-}
-
 export const queryStates = [...new Set([...workflowStates, ...searchStates])]
 
 /** These states have no index of their own. */
@@ -76,8 +64,6 @@ export interface WorkflowPage {
    * The matches, in the query's `order`. For long histories, `steps` has only the newest and the running steps.
    */
   readonly runs: readonly WorkflowStatus[]
-  /** The same list as `runs`, under its earlier name. */
-  readonly transactions: readonly WorkflowStatus[]
   /** Pass this to fetch the next page. More results may follow even if this page is empty. */
   readonly cursor?: string
 }
@@ -91,8 +77,6 @@ export interface Unfinished {
   }[]
   /** The unfinished runs: parked ones first, then those with a failing step, then the oldest. */
   readonly runs: readonly WorkflowStatus[]
-  /** The same list as `runs`, under its earlier name. */
-  readonly transactions: readonly WorkflowStatus[]
 }
 
 const queryNames = [
@@ -114,38 +98,26 @@ const queryNames = [
 
 export async function searchWorkflows(
   { runs, world }: RunParts,
-  query: WorkflowRunQuery,
+  query: WorkflowQuery,
 ): Promise<WorkflowPage> {
   query = callOptions(query, queryNames)
   const { signal, timeoutMs } = query
   const checked = checkedQuery(query, world)
   const { runs: found, ...next } = await runs.search.page(checked, { signal, timeoutMs })
-  return withRuns(world, found, next)
+  return { runs: statusesOf(found), ...next }
 }
 
-/** Programs of earlier releases compare and send whole results, so for them `runs` is not enumerable. */
-export function withRuns<Rest extends object>(
-  world: World,
-  found: readonly FoundRun[],
-  rest: Rest,
-): Rest & Pick<WorkflowPage, 'runs' | 'transactions'> {
-  const runs = statusesOf(world, found)
-  const enumerable = !keeps(world, 'run-states')
-  return Object.defineProperty({ runs, transactions: runs, ...rest }, 'runs', { enumerable })
+export function statusesOf(runs: readonly FoundRun[]): WorkflowStatus[] {
+  return runs.map(({ path, record }) => statusOf(path, record))
 }
 
-export function statusesOf(world: World, runs: readonly FoundRun[]): WorkflowStatus[] {
-  return runs.map(({ path, record }) => worded(world, statusOf(path, record)))
-}
-
-function checkedQuery(query: WorkflowRunQuery, world: World): RunQuery {
+function checkedQuery(query: WorkflowQuery, world: World): RunQuery {
   const nowMs = world.clock.wallMs()
   const { name, state, key, order, olderThan, newerThan, endedWithin, cursor } = query
   const limit = wholeNumber('limit', query.limit ?? 100, 1, 1_000)
   if (state !== undefined) checkOneOf('state', state, queryStates)
   const index = state && (indexedAs[state] ?? (state as SearchState))
-  const isExact =
-    index !== state || (!keeps(world, 'run-states') && (state === 'running' || state === 'compensating'))
+  const isExact = index !== state || state === 'running' || state === 'compensating'
   if (order !== undefined) checkOneOf('order', order, ['newest'])
   if (key !== undefined) checkedName('key', key)
   const [tags, parent] = [checkedTags(query.tags), parentPathOf(query.parent)]
@@ -169,9 +141,4 @@ function parentPathOf(parent: WorkflowQuery['parent']): string | undefined {
   if (parent === undefined) return undefined
   if (typeof parent !== 'object' || parent === null) throw invalidArgument('parent', parent, '{ name, id }')
   return pathOf(checkedName('parent.name', parent.name), checkedName('parent.id', parent.id))
-}
-
-/** A table with an entry for each of these states needs none for `failed`, which 0.4 lacked. */
-export type EarlierQuery = Omit<WorkflowQuery, 'state'> & {
-  readonly state?: Exclude<WorkflowQuery['state'], 'failed'> | `failed${string}`
 }

@@ -32,18 +32,17 @@ import type {
 } from './typed-signals.ts'
 import { formerNames } from '../engine/replay.ts'
 import { withFormerNames } from './former-names.ts'
+import type { StoredSteps } from './stored-steps.ts'
 import { Workflow } from './workflow.ts'
 import type { WorkflowContext } from '../engine/workflow-context.ts'
 import { WorkflowEngine } from './workflow-engine.ts'
 import { workflowDefaults, workflowOptionNames, type WorkflowOptions } from '../engine/workflow-options.ts'
 import {
-  type EarlierQuery,
   searchWorkflows,
   type Unfinished,
   type WorkflowPage,
   type WorkflowQuery,
-  type WorkflowRunQuery,
-  withRuns,
+  statusesOf,
 } from './workflow-search.ts'
 import type { WorkflowStatus } from '../model/workflow-status.ts'
 
@@ -56,7 +55,7 @@ export abstract class WorkflowService extends Service {
   readonly [engine]: WorkflowEngine
 
   constructor(requirements: Requirements, options: QueueServiceOptions, jobs?: KeyedJobs) {
-    // Traces and metrics have always named this block after the service that extends it.
+    // Traces and metrics name this block after the service that extends it.
     super('transactions', requirements, options, [WorkflowService, Workflow])
     this[engine] = new WorkflowEngine(options, jobs, {
       held: this.held,
@@ -65,24 +64,23 @@ export abstract class WorkflowService extends Service {
     })
   }
 
-  // `typeof open<Input, Result>` must fit every overload that takes so many type arguments. These two infer theirs,
-  // and stay out of that by requiring four.
   /** Defines a durable workflow whose input is validated by `schema`, and takes its types from there and from `signals`. */
-  open<
-    Schema extends StandardSchema,
-    Result,
-    _Third,
-    _Fourth,
-    Signals extends NamedSchemas | undefined = undefined,
-  >(
+  open<Schema extends StandardSchema, Result = unknown, Signals extends NamedSchemas | undefined = undefined>(
     name: string,
-    body: ((workflow: ContextWith<Signals>, input: SchemaOutput<Schema>) => Promise<Result>) | undefined,
+    body:
+      | ((
+          workflow: StoredSteps & ContextWith<Signals, NoInfer<SchemaOutput<Schema>>>,
+          input: SchemaOutput<Schema>,
+        ) => Promise<Result>)
+      | undefined,
     options: WorkflowOptions & { readonly schema: Schema; readonly signals?: Signals },
   ): WorkflowWith<SchemaInput<Schema>, Result, Signals>
   /** Defines a durable workflow whose signals are validated by `signals`, and take their types from there. */
-  open<Signals extends NamedSchemas, Input, Result, _Fourth>(
+  open<Signals extends NamedSchemas, Input = unknown, Result = unknown>(
     name: string,
-    body: ((workflow: ContextWith<Signals>, input: Input) => Promise<Result>) | undefined,
+    body:
+      | ((workflow: StoredSteps & ContextWith<Signals, NoInfer<Input>>, input: Input) => Promise<Result>)
+      | undefined,
     options: WorkflowOptions & { readonly signals: Signals },
   ): WorkflowWith<Input, Result, Signals>
   /**
@@ -106,22 +104,18 @@ export abstract class WorkflowService extends Service {
    */
   open<Input = unknown, Result = unknown>(
     name: string,
-    body?: (workflow: WorkflowContext, input: Input) => Promise<Result>,
+    body?: (workflow: StoredSteps & WorkflowContext<NoInfer<Input>>, input: Input) => Promise<Result>,
     options?: WorkflowOptions & WorkflowSchemas<Input>,
   ): Workflow<Input, Result>
   /** Defines a durable workflow with typed signals. `Signals` maps each signal's name to its payload. */
   open<Input, Result, Signals>(
     name: string,
-    body?: (workflow: TypedWorkflowContext<Signals>, input: Input) => Promise<Result>,
+    body?: (
+      workflow: StoredSteps & TypedWorkflowContext<Signals, NoInfer<Input>>,
+      input: Input,
+    ) => Promise<Result>,
     options?: WorkflowOptions & WorkflowSchemas<Input>,
   ): TypedWorkflow<Input, Result, Signals>
-  // `ReturnType` and `Parameters` read the last overload, which must stay the untyped one.
-  /** Defines a durable workflow, and starts a worker for it if `body` is given. */
-  open<Input = unknown, Result = unknown>(
-    name: string,
-    body?: (workflow: WorkflowContext, input: Input) => Promise<Result>,
-    options?: WorkflowOptions,
-  ): Workflow<Input, Result>
   open<Input, Result>(
     name: string,
     body?: (workflow: never, input: Input) => Promise<Result>,
@@ -200,17 +194,11 @@ export abstract class WorkflowService extends Service {
     const { limit = 100, quick = false, ...options } = callOptions(given, ['limit', 'quick', ...callNames])
     this.assertOpen()
     const { counts, runs } = await this[engine].parts.runs.search.unfinished(limit, quick, options)
-    return withRuns(this.world, runs, { counts })
+    return { counts, runs: statusesOf(runs) }
   }
 
   /** Finds workflows and transactions, also ended ones, by name, state and age. One page reads at most 20,000 records. */
-  search(query?: WorkflowRunQuery): Listing<WorkflowStatus, WorkflowPage>
-  /** The same call. Programs for 0.5 and 0.6 pass this type. */
-  search(query?: WorkflowQuery): Listing<WorkflowStatus, WorkflowPage>
-  /** The same call. Programs for 0.4 derive their types from this signature. */
-  search(query?: EarlierQuery): Listing<WorkflowStatus, WorkflowPage>
-  search(given: WorkflowRunQuery | EarlierQuery = {}): Listing<WorkflowStatus, WorkflowPage> {
-    const query = given as WorkflowQuery
+  search(query: WorkflowQuery = {}): Listing<WorkflowStatus, WorkflowPage> {
     const read = async (page: WorkflowQuery): Promise<WorkflowPage> => {
       this.assertOpen()
       return await searchWorkflows(this[engine].parts, page)

@@ -9,8 +9,8 @@ import {
   isAlthingError,
   refusal,
 } from '../../../core/contracts/errors.ts'
-import { assertKnownOptions, warnOfIgnoredOption } from '../../../core/contracts/known-options.ts'
-import { isSqlTransaction, type SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import type { SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
 import type { CallOptions, Store, WriteOptions } from '../../../core/contracts/store.ts'
 import { abortedError } from '../../../core/contracts/waiting.ts'
 import { checkedKey } from '../../../core/block/idempotency-key.ts'
@@ -32,7 +32,7 @@ import {
 } from '../model/run-record.ts'
 import { valueBytesMax, valueIn } from '../model/values.ts'
 import { firstWake, generatedId, newRecord, type WorkflowForm, workflowForms } from '../commits/run-start.ts'
-import { type WorkflowStatus, statusOf, worded } from '../model/workflow-status.ts'
+import { type WorkflowStatus, statusOf } from '../model/workflow-status.ts'
 import { sendSignal, type Signal, type SignalOutcome } from '../engine/signals.ts'
 import { SqlSteps } from '../sql/sql-steps.ts'
 import { stageSignal } from '../engine/staged-signal.ts'
@@ -41,8 +41,7 @@ import { cancel, retry, skip, terminate } from '../repair/operator-actions.ts'
 import { revivedError } from '../../../core/retries/stored-error.ts'
 import { historyOf, type WorkflowHistory } from './workflow-history.ts'
 import { sendUpdate, type UpdateParts } from '../engine/updates.ts'
-import { callNames, callOptions, type Otherwise } from '../../../core/contracts/call-options.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
+import { callNames, callOptions } from '../../../core/contracts/call-options.ts'
 import { traceWorkflow } from '../commits/workflow-trace.ts'
 import type { StartOptions, StartResult } from '../commits/start-options.ts'
 import { readPeriod, startAfter } from '../commits/periods.ts'
@@ -212,10 +211,9 @@ export class Workflow<Input = unknown, Result = unknown> {
     record: RunRecord,
     { replaceEnded, signal }: StartOptions,
   ): Promise<Omit<StartResult, 'id'>> {
-    const { runs, world } = this.#parts
+    const { runs } = this.#parts
     for (;;) {
       if (await this.#parts.start(path, record)) return { isNew: true }
-      if (replaceEnded !== true && keeps(world, 'run-periods')) return { isNew: false }
       const head = await runs.head(path, { signal })
       if (head !== undefined && !hasEnded(head.record)) return { isNew: false, existing: 'open' }
       if (replaceEnded !== true) return { isNew: false, existing: 'ended' }
@@ -288,7 +286,7 @@ export class Workflow<Input = unknown, Result = unknown> {
 
   /**
    * Waits for a workflow to end, and returns its result. It keeps waiting while the workflow is parked for an
-   * operator. With `compatibility: '0.5'`, `timeout` limits the wait, but not the workflow.
+   * operator. `timeout` limits the wait, but not the workflow.
    * @throws `failed` if the workflow was rolled back or terminated. Its `cause` is a copy of the original error.
    */
   async result(id: string, options: ResultOptions = {}): Promise<Result> {
@@ -311,12 +309,12 @@ export class Workflow<Input = unknown, Result = unknown> {
   /** Returns the current state of a workflow and its steps. */
   async status(id: string, options?: CallOptions): Promise<WorkflowStatus> {
     options = callOptions(options)
-    return worded(this.#parts.world, statusOf(this.#pathOf(id), await this.#read(id, options)))
+    return statusOf(this.#pathOf(id), await this.#read(id, options))
   }
 
   /**
    * Returns the status with timestamps, input, results and stack traces, as JSON. You can pass it to
-   * `replayWorkflow`. With `compatibility: '0.7'`, `run` selects an earlier run of this id by its number. Those are
+   * `replayWorkflow`. `run` selects an earlier run of this id by its number. Those are
    * kept for `keepFor` after they have continued as new or ended. Default: the latest.
    */
   async history(id: string, options?: CallOptions & { readonly run?: number }): Promise<WorkflowHistory> {
@@ -325,7 +323,7 @@ export class Workflow<Input = unknown, Result = unknown> {
     const record = await (run === undefined
       ? this.#read(id, options)
       : this.#readRun(id, run, callOf(options ?? {})))
-    return worded(this.#parts.world, historyOf(this.#pathOf(id), record))
+    return historyOf(this.#pathOf(id), record)
   }
 
   async #readRun(id: string, run: number, options: CallOptions): Promise<RunRecord> {
@@ -358,18 +356,13 @@ export class Workflow<Input = unknown, Result = unknown> {
    * ```
    */
   async signal(id: string, name: string, value?: unknown, options: SignalOptions = {}): Promise<boolean> {
-    options = this.#checked(options, ['key', 'transaction'], 'warn')
-    const { key, transaction } = options
-    // Version 0.3 accepted this option with any transaction, also one whose snapshot is older than the workflow.
-    const joins =
-      (transaction !== undefined && !keeps(this.#parts.world, 'unjoined-signal')) ||
-      (isSqlTransaction(transaction) && (await this.#parts.jobs.canJoin?.(transaction, this.#form.queue)))
-    if (!joins)
-      warnOfIgnoredOption("a signal whose transaction cannot write to the store's PostgreSQL", options)
-    const known = { ...callOf(options), transaction: joins ? transaction : undefined }
+    options = this.#checked(options, ['key', 'transaction'])
+    // The snapshot of the transaction may be older than the workflow.
     const readLatest = () => this.#read(id, callOf(options))
     if (this.#form.signals) value = await this.#payload(name, value)
-    return (await this.#send(id, this.#signalOf(name, value, key), known, readLatest)) === 'accepted'
+    return (
+      (await this.#send(id, this.#signalOf(name, value, options.key), options, readLatest)) === 'accepted'
+    )
   }
 
   /**
@@ -415,8 +408,8 @@ export class Workflow<Input = unknown, Result = unknown> {
   /**
    * Sends a signal. If no workflow with this id is running, it atomically starts one with `input`, replacing any
    * that has ended. If the running workflow ends without reading the signal, the signal starts the next run.
-   * @throws `conflict` while the workflow is rolling back. You can retry the call. With `compatibility: '0.5'`,
-   * also if it has failed, until you resume or cancel it.
+   * @throws `conflict` while the workflow is rolling back. You can retry the call.
+   * It also throws if the workflow has failed, until you resume or cancel it.
    */
   async signalWithStart(
     id: string,
@@ -445,7 +438,7 @@ export class Workflow<Input = unknown, Result = unknown> {
    * Sends an update, and waits for the workflow to reply. The workflow receives it with `waitForUpdate(name)`. Calls
    * with the same `key` send one update, and all get its reply. `timeout` defaults to 30 seconds.
    * @throws `failed` if the workflow rejects the update, `conflict` if it ends without a reply, or `timeout`.
-   * With `compatibility: '0.7'`, a timeout or abort withdraws an update that the run has not taken, and the error's
+   * A timeout or abort withdraws an update that the run has not taken, and the error's
    * `outcome` is `'none'`. Otherwise the update stays queued.
    *
    * @example
@@ -470,8 +463,8 @@ export class Workflow<Input = unknown, Result = unknown> {
 
   /**
    * Rolls a workflow back once its running steps have ended. Returns false if it has ended, is already rolling
-   * back, or is past its point of no return. `force` ignores the point of no return. With `compatibility: '0.5'`,
-   * a workflow that has failed can be cancelled too, so that a bulk resume leaves it alone.
+   * back, or is past its point of no return. `force` ignores the point of no return.
+   * A workflow that has failed can be cancelled too, so that a bulk resume leaves it alone.
    *
    * @example
    * ```ts
@@ -479,7 +472,7 @@ export class Workflow<Input = unknown, Result = unknown> {
    * ```
    */
   async cancel(id: string, options: CallOptions & { readonly force?: boolean } = {}): Promise<boolean> {
-    options = this.#checked(options, ['force'], 'warn')
+    options = this.#checked(options, ['force'])
     return await this.#withRun(id, options, (path) =>
       this.#stopping(id, options, () => cancel(this.#parts, path, options.force === true, callOf(options))),
     )
@@ -490,7 +483,7 @@ export class Workflow<Input = unknown, Result = unknown> {
    * there is nothing to retry.
    */
   async retry(id: string, options?: CallOptions): Promise<boolean> {
-    options = this.#checked(options, [], 'ignore')
+    options = this.#checked(options, [])
     return await this.#rerunning(id, options, (path) => retry(this.#parts, path, options))
   }
 
@@ -504,15 +497,10 @@ export class Workflow<Input = unknown, Result = unknown> {
     options?: CallOptions & { readonly step?: string; readonly result?: unknown; readonly dryRun?: false },
   ): Promise<boolean> // First, so that options of the type `any` get this result.
   /** Returns what a skip would do, and changes nothing. */
-  skip<Plan extends SkipPlan>(
-    id: string,
-    options: CallOptions & { readonly step?: string; readonly result?: unknown; readonly dryRun: true },
-  ): Promise<Plan> // Generic, as for `restart`.
-  /** The same call. Programs for 0.6 derive their types from this signature. */
   skip(
     id: string,
-    options?: CallOptions & { readonly step?: string; readonly result?: unknown },
-  ): Promise<boolean>
+    options: CallOptions & { readonly step?: string; readonly result?: unknown; readonly dryRun: true },
+  ): Promise<SkipPlan>
   async skip(
     id: string,
     options: CallOptions & {
@@ -521,7 +509,7 @@ export class Workflow<Input = unknown, Result = unknown> {
       readonly dryRun?: boolean
     } = {},
   ): Promise<boolean | SkipPlan> {
-    options = this.#checked(options, ['step', 'result', 'dryRun'], 'warn')
+    options = this.#checked(options, ['step', 'result', 'dryRun'])
     if (isDryRun(options))
       return await this.#withRun(id, options, (path) =>
         planSkip(this.#parts, path, options.step, callOf(options)),
@@ -552,10 +540,10 @@ export class Workflow<Input = unknown, Result = unknown> {
   }
 
   /** Returns the steps that a restart would repeat and keep, and changes nothing. */
-  restart<Plan extends RerunPlan>(
+  restart(
     id: string,
     options: CallOptions & { readonly step?: string; readonly dryRun: true },
-  ): Promise<Plan> // Generic, so that a test double may still return nothing.
+  ): Promise<RerunPlan>
   /**
    * Runs a workflow again from `step`, or from its start, whatever its state. The repeated steps get new
    * idempotency keys, and their earlier effects are not undone. Signals and updates that they took are dropped: a
@@ -641,11 +629,7 @@ export class Workflow<Input = unknown, Result = unknown> {
     return this.close()
   }
 
-  #checked<Options extends object | undefined>(
-    options: Options,
-    own: readonly string[],
-    otherwise: Otherwise = 'refuse',
-  ): Options {
+  #checked<Options extends object | undefined>(options: Options, own: readonly string[]): Options {
     return callOptions(options, [...own, ...callOptionNames])
   }
 

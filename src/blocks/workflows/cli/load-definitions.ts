@@ -4,6 +4,7 @@ import { createRequire } from 'node:module'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { errorText } from '../../../core/base/error-text.ts'
+import { version } from '../../../core/base/version.ts'
 import { type DryReplay, type DryStart, dryStartKey } from '../../../core/block/dry-start.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
@@ -65,17 +66,24 @@ export async function loadDefinitions(world: World, module: string): Promise<App
   return application
 }
 
-/** An earlier release would connect to its store, and take work. */
+/** An outdated Althing might connect to its store, and take work. */
 function assertDryStarts(file: string): void {
-  let version: string
+  let used: string
   try {
-    ;({ version } = createRequire(file)('althing/package.json') as { version: string })
+    used = (createRequire(file)('althing/package.json') as { version: string }).version
   } catch {
     return
   }
-  if (/^0\.[0-6]\./.test(version))
+  if (isOutdated(used))
     throw refusal(
       'incompatible-peer',
-      `the application has Althing ${version}, and the check needs 0.7 or later`,
+      `the application has Althing ${used}, which is too old for the check of Althing ${version}; upgrade the application`,
     )
+}
+
+/** True if it is older than the minor version before ours. */
+function isOutdated(used: string): boolean {
+  const [major = 0, minor = 0] = used.split('.').map(Number)
+  const [ownMajor = 0, ownMinor = 0] = version.split('.').map(Number)
+  return major === ownMajor ? minor < ownMinor - 1 : major < ownMajor
 }

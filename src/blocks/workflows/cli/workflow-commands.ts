@@ -21,7 +21,7 @@ const shownIds = 10
 const waitingHint =
   'The module still awaits something, perhaps the store, which does not answer it. Define the workflows before that.'
 
-/** `althing workflows check`, and the dry runs of `skip`, whose released routes have no room for that field. */
+/** `althing workflows check`, and the dry runs of `skip`, which have a route of their own. */
 export function registerWorkflowCommands(parent: Command): void {
   addCommand(parent, 'check', {
     about: 'replay every open run against your code before a deploy; exit 1 if any would be parked or fail',

@@ -37,7 +37,7 @@ test('a definition shows with its counts by state, whether it has runs, workers 
     expect(answer.definitions).toMatchObject([
       { name: 'abandoned', running: 1, completed: 0, workers: [] },
       { name: 'eu/idle 李', running: 0, completed: 0, capped: [], workers: [worker] },
-      { name: 'order', kind: 'saga', running: 2, completed: 3, aborted: 1, parked: 0, workers: [worker] },
+      { name: 'order', kind: 'workflow', running: 2, completed: 3, aborted: 1, parked: 0, workers: [worker] },
     ])
     expect(operations.definitions.show?.(answer, {}, 0)).toMatch(/^order +2 +0 +0 +0 +3 +1 +0 +1$/m)
   }))

@@ -3,10 +3,10 @@ import { formatTable } from '../../../core/base/format-table.ts'
 import { whole } from '../../../core/block/operation-fields.ts'
 import type { Describes } from '../../../core/block/operation.ts'
 import type { DefinitionSummary } from '../api/workflow-definitions.ts'
-import { shownKinds, type WorkflowStatus } from '../model/workflow-status.ts'
+import { shownKinds } from '../model/workflow-status.ts'
 import { countedStates } from '../storage/run-search.ts'
 
-export const kindField = z.enum(shownKinds) as z.ZodType<WorkflowStatus['kind']>
+export const kindField = z.enum(shownKinds)
 
 const definition = z.object({
   name: z.string(),
@@ -20,14 +20,12 @@ const definition = z.object({
   aborted: whole,
   terminated: whole,
   capped: z.array(z.enum(countedStates)).describe('the states whose counts are only lower bounds'),
-  workers: z.array(
-    z.object({ program: z.string(), version: z.string().optional(), compatibility: z.string().optional() }),
-  ),
+  workers: z.array(z.object({ program: z.string(), version: z.string().optional() })),
 }) satisfies Describes<DefinitionSummary>
 
 /** The declaration of `definitions`, without its `run`. */
 export const definitionsOperation = {
-  http: 'GET /transactions/definitions',
+  http: 'GET /workflows/definitions',
   summary: 'list the workflows and coordinators that have runs or workers, with their counts by state',
   answer: z.object({ definitions: z.array(definition) }),
   show: formatDefinitions,

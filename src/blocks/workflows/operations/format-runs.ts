@@ -6,45 +6,24 @@ import { textLines } from '../../../core/base/text-lines.ts'
 import type { WorkflowStatus } from '../model/workflow-status.ts'
 import type { Unfinished, WorkflowPage } from '../api/workflow-search.ts'
 import type { WorkflowHistory } from '../api/workflow-history.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import type { SkipPlan } from '../repair/skip-plan.ts'
 import type { RerunPlan } from '../repair/rerun.ts'
 
 const valueCharsMax = 60
 
-/** `althing transactions` keeps the words that scripts written for 0.4 look for. */
-export function shownBy<T>(format: (answer: T, isOlder: boolean) => string) {
-  return { show: (answer: T) => format(answer, false), olderShow: (answer: T) => format(answer, true) }
-}
-
-/** The command takes its setting from the environment. */
-const keepsStates = (isOlder: boolean): boolean => isOlder || keeps({}, 'run-states')
-
-export function stateText(shown: WorkflowStatus, isOlder = false): string {
-  const { state, runState, parked, decision, isQueued, dueMs } = shown
-  if (!keepsStates(isOlder)) return runState
-  if (dueMs !== undefined) return 'delayed'
-  if (isQueued === true) return 'queued'
-  if (parked !== undefined) return 'parked'
-  return state === 'running' && decision === 'commit' ? 'committing' : state
-}
-
-export function actionsText(shown: WorkflowStatus, isOlder = false): string {
-  const { actions, state } = shown
-  const isWorkflow = kindText(shown, isOlder) === 'workflow'
-  if (isWorkflow && (state === 'aborted' || state === 'terminated')) return 'resume'
+export function actionsText({ actions, state, kind }: WorkflowStatus): string {
+  if (kind === 'workflow' && (state === 'aborted' || state === 'terminated')) return 'resume'
   return actions.join(', ') || 'none'
 }
 
-export function formatList({ counts, transactions }: Omit<Unfinished, 'runs'>, isOlder: boolean): string {
-  if (counts.length === 0)
-    return `all transactions have ended${isOlder ? '' : '; to find failed workflows, use search --state aborted'}\n`
-  const more = counts.reduce((sum, { open }) => sum + open, 0) - transactions.length
-  return tableOf(transactions, isOlder) + (more > 0 ? `and ${more} more\n` : '')
+export function formatList({ counts, runs }: Unfinished): string {
+  if (counts.length === 0) return 'all runs have ended; to find failed workflows, use search --state failed\n'
+  const more = counts.reduce((sum, { open }) => sum + open, 0) - runs.length
+  return tableOf(runs) + (more > 0 ? `and ${more} more\n` : '')
 }
 
-export function formatPage({ transactions, cursor }: Omit<WorkflowPage, 'runs'>, isOlder = false): string {
-  return (transactions.length === 0 ? 'none found\n' : tableOf(transactions, isOlder)) + moreText(cursor)
+export function formatPage({ runs, cursor }: WorkflowPage): string {
+  return (runs.length === 0 ? 'none found\n' : tableOf(runs)) + moreText(cursor)
 }
 
 export function moreText(cursor: string | undefined): string {
@@ -80,8 +59,8 @@ export function formatSkipPlan({ applies, skips, repeats, isSafe }: SkipPlan): s
   ])
 }
 
-export function formatStatus(shown: WorkflowStatus, isOlder: boolean): string {
-  if (shown.steps.length === 0) return `${headOf(shown, isOlder)}no process has begun it\n`
+export function formatStatus(shown: WorkflowStatus): string {
+  if (shown.steps.length === 0) return `${headOf(shown)}no process has begun it\n`
   const rows = shown.steps.map((step) => [
     step.name,
     step.state,
@@ -89,12 +68,12 @@ export function formatStatus(shown: WorkflowStatus, isOlder: boolean): string {
     step.dueMs === undefined ? '' : formatTime(step.dueMs),
     step.error ?? '',
   ])
-  return `${headOf(shown, isOlder)}\n${formatTable([['STEP', 'STATE', 'ATTEMPTS', 'DUE', 'LAST ANSWER'], ...rows])}`
+  return `${headOf(shown)}\n${formatTable([['STEP', 'STATE', 'ATTEMPTS', 'DUE', 'LAST ANSWER'], ...rows])}`
 }
 
-export function formatHistory(shown: WorkflowHistory, isOlder: boolean): string {
+export function formatHistory(shown: WorkflowHistory): string {
   const { parent, run, patches, steps } = shown
-  const head = headOf(shown, isOlder, {
+  const head = headOf(shown, {
     input: shownJson(shown.input),
     result: shownJson(shown.result),
     state: shownJson(shown.published),
@@ -121,37 +100,27 @@ export function formatHistory(shown: WorkflowHistory, isOlder: boolean): string 
   return `${head}\n${table}${stacks.length === 0 ? '' : textLines(stacks)}`
 }
 
-const kindText = ({ kind }: WorkflowStatus, isOlder: boolean): string =>
-  kind === 'saga' && !isOlder ? 'workflow' : kind
-
 function shortened(text: string): string {
   return text.length > valueCharsMax ? `${text.slice(0, valueCharsMax)}…` : text
 }
 
-function tableOf(transactions: readonly WorkflowStatus[], isOlder: boolean): string {
-  const rows = transactions.map((each) => [
+function tableOf(runs: readonly WorkflowStatus[]): string {
+  const rows = runs.map((each) => [
     each.name,
     each.id,
-    kindText(each, isOlder),
-    stateText(each, isOlder),
+    each.kind,
+    each.runState,
     formatTime(each.atMs),
-    each.dueMs === undefined || keepsStates(isOlder)
-      ? each.openSteps.join(', ')
-      : `delayed until ${formatTime(each.dueMs)}`,
-    actionsText(each, isOlder),
+    each.dueMs === undefined ? each.openSteps.join(', ') : `delayed until ${formatTime(each.dueMs)}`,
+    actionsText(each),
   ])
   return formatTable([['NAME', 'ID', 'KIND', 'STATE', 'STARTED', 'AT', 'SAFE ACTIONS'], ...rows])
 }
 
-function headOf(
-  shown: WorkflowStatus,
-  isOlder: boolean,
-  more: Readonly<Record<string, string | undefined>> = {},
-): string {
+function headOf(shown: WorkflowStatus, more: Readonly<Record<string, string | undefined>> = {}): string {
   const { name, id, decision = 'none yet', error, parked } = shown
   const unresolved = shown.unresolved?.map((effect) => `${effect.name} (${effect.reason})`).join(', ')
   const facts = {
-    'run state': stateText(shown, isOlder) === shown.runState ? undefined : shown.runState,
     decision,
     due: shown.dueMs === undefined ? undefined : formatTime(shown.dueMs),
     priority: shown.priority?.toString(),
@@ -160,11 +129,11 @@ function headOf(
     because: error,
     'parked at': parked,
     unresolved,
-    'safe actions': actionsText(shown, isOlder),
+    'safe actions': actionsText(shown),
     ...more,
   }
   return textLines([
-    `${name} ${id} (${kindText(shown, isOlder)}) is ${stateText(shown, isOlder)}`,
+    `${name} ${id} (${shown.kind}) is ${shown.runState}`,
     ...Object.entries(facts).flatMap(([label, value]) => (value === undefined ? [] : [`${label}: ${value}`])),
   ])
 }

@@ -25,8 +25,6 @@ import {
   formatSkipPlan,
   formatStatus,
   moreText,
-  shownBy,
-  stateText,
 } from './format-runs.ts'
 import type { Workflow } from '../api/workflow.ts'
 import { pathOf, type ResumeChoices, runStates, stepKinds, unresolvedReasons } from '../model/run-record.ts'
@@ -35,7 +33,6 @@ import type { WorkflowHistory } from '../api/workflow-history.ts'
 import { listDefinitions } from '../api/workflow-definitions.ts'
 import { definitionsOperation, kindField } from './definitions-operation.ts'
 import type { RerunPlan } from '../repair/rerun.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import { didYouMean, noSuchName } from '../../../core/contracts/no-such-name.ts'
 import { wasCancelled, wasRefused } from '../repair/late-requests.ts'
 import { hasFailedParent } from '../repair/resume.ts'
@@ -46,7 +43,6 @@ import type { QueueServiceOptions } from '../../queues/queue-service.ts'
 import type { RunStore } from '../storage/run-store.ts'
 
 export const about = 'find, inspect and repair workflows and transactions'
-export const alias = 'workflows'
 
 const words = z.string()
 const place = z.object({ name: words, id: words }).optional()
@@ -98,13 +94,7 @@ const plan = z.object({
     .describe('in a reply to restart: the waits whose signals and updates are forgotten'),
 })
 
-/** Generated clients expect this one type from `restart` too. */
-const status = statusFields.extend(plan.partial().shape).meta({ id: 'SagaStatus' })
-
-const runLists = {
-  runs: z.array(status).optional().describe("the same list as transactions; needs compatibility '0.7'"),
-  transactions: z.array(status),
-}
+const status = statusFields.meta({ id: 'WorkflowStatus' })
 
 const which = {
   name: text(256).describe('the name of the workflow or coordinator'),
@@ -151,7 +141,7 @@ const history = z
       draws: z.record(z.string(), z.any()).optional(),
     }),
   })
-  .meta({ id: 'SagaHistory' }) satisfies Describes<WorkflowHistory>
+  .meta({ id: 'WorkflowHistory' }) satisfies Describes<WorkflowHistory>
 
 const filter = {
   name: which.name.optional(),
@@ -245,13 +235,13 @@ export class OperatorService extends WorkflowService {
 
 const { read, change } = operationsOn(({ store, world }) => {
   const workflows = new OperatorService({ store, world, accept: guarantees })
-  return { world, workflows, runs: workflows[engine].parts.runs }
+  return { workflows, runs: workflows[engine].parts.runs }
 })
 
-/** Fields beyond the path need a body, which the released `cancel` and `skip` do not have. So their variants have routes of their own. */
+/** Fields beyond the path need a body, which `cancel` and `skip` do not take. So their variants have routes of their own. */
 const action = <More extends Fields>(kind: Action, summary: string, more: More, variant?: Variant) =>
   change({
-    http: `POST /transactions/{name}/{id}/${variant?.path ?? kind}`,
+    http: `POST /workflows/{name}/{id}/${variant?.path ?? kind}`,
     summary,
     input: { ...which, ...more },
     answer: status,
@@ -269,7 +259,7 @@ const action = <More extends Fields>(kind: Action, summary: string, more: More, 
       const others = now.endMs === undefined ? '; terminate ends it in any state' : ''
       throw refusal(
         'conflict',
-        `cannot ${kind} ${name} ${id}: it is ${stateText(now)}; safe actions: ${actionsText(now)}${others}`,
+        `cannot ${kind} ${name} ${id}: it is ${now.runState}; safe actions: ${actionsText(now)}${others}`,
       )
     },
     show: () => `${kind} accepted\n`,
@@ -285,18 +275,18 @@ export const operations = {
     },
     answer: z.object({
       counts: z.array(z.object({ name: words, open: whole, failing: whole, parked: whole })),
-      ...runLists,
+      runs: z.array(status),
     }),
     run: ({ workflows }, given, call) => workflows.unfinished({ ...limitsOf(call), ...given }),
-    ...shownBy(formatList),
+    show: formatList,
   }),
   search: read({
-    http: 'GET /transactions/search',
+    http: 'GET /workflows/search',
     summary: 'find workflows and transactions by name, state, key, tags, parent and age, also ended ones',
     input: { ...filter, state: state.optional(), limit: wholeFrom(1, 1_000).default(100) },
-    answer: z.object({ ...runLists, cursor: words.optional() }),
+    answer: z.object({ runs: z.array(status), cursor: words.optional() }),
     run: ({ workflows }, query, call) => workflows.search({ ...withParent(query), ...limitsOf(call) }),
-    ...shownBy(formatPage),
+    show: formatPage,
   }),
   definitions: read({
     ...definitionsOperation,
@@ -305,26 +295,26 @@ export const operations = {
     }),
   }),
   find: read({
-    http: 'GET /transactions/find',
+    http: 'GET /workflows/find',
     summary: 'find workflows of any name by their id, or by its beginning',
     input: { prefix: text(256).describe('an id, or its beginning'), limit: wholeFrom(1, 1_000).default(20) },
     answer: z.object({ found: z.array(status) }),
-    run: async ({ runs, world }, { prefix, limit }, call) => ({
-      found: statusesOf(world, await runs.search.byId(prefix, limit, limitsOf(call))),
+    run: async ({ runs }, { prefix, limit }, call) => ({
+      found: statusesOf(await runs.search.byId(prefix, limit, limitsOf(call))),
     }),
-    show: ({ found }) => formatPage({ transactions: found }),
+    show: ({ found }) => formatPage({ runs: found }),
   }),
   show: read({
-    http: 'GET /transactions/{name}/{id}',
+    http: 'GET /workflows/{name}/{id}',
     summary:
       'show the state of a workflow or transaction, the last reply of each participant, and the commands that are safe to run on it',
     input: which,
     answer: status,
     run: ({ workflows }, { name, id }, call) => workflows.open(name).status(id, limitsOf(call)),
-    ...shownBy(formatStatus),
+    show: formatStatus,
   }),
   history: read({
-    http: 'GET /transactions/{name}/{id}/history',
+    http: 'GET /workflows/{name}/{id}/history',
     summary:
       'show the timeline with input, results and stack traces; pass the --json output to replayWorkflow',
     input: {
@@ -339,10 +329,10 @@ export const operations = {
       const end = Math.max(0, steps.length - offset)
       return { ...rest, stepCount: steps.length, steps: steps.slice(Math.max(0, end - last), end) }
     },
-    ...shownBy(formatHistory),
+    show: formatHistory,
   }),
   start: change({
-    http: 'POST /transactions/{name}/start',
+    http: 'POST /workflows/{name}/start',
     summary: 'start a workflow, now or later',
     input: {
       name: text(256).describe('the name of the workflow'),
@@ -362,10 +352,7 @@ export const operations = {
     answer: z.object({
       id: words,
       isNew: z.boolean().describe('false if a run with this id already existed'),
-      existing: z
-        .enum(['open', 'ended'])
-        .optional()
-        .describe("the state of that run; needs compatibility '0.7'"),
+      existing: z.enum(['open', 'ended']).optional().describe('the state of that run'),
     }),
     run: ({ workflows }, { name, input, at, ...options }, { signal }) => {
       if (at !== undefined && options.delay !== undefined)
@@ -380,7 +367,7 @@ export const operations = {
       textLines([isNew ? `started ${name} ${id}` : `${name} ${id} already exists, so nothing was started`]),
   }),
   signal: change({
-    http: 'POST /transactions/{name}/{id}/signal',
+    http: 'POST /workflows/{name}/{id}/signal',
     summary: 'send a workflow the callback or approval that it waits for',
     input: {
       ...which,
@@ -428,7 +415,7 @@ export const operations = {
     { path: 'skip-step' },
   ),
   skipPlan: read({
-    http: 'GET /transactions/{name}/{id}/skip-plan',
+    http: 'GET /workflows/{name}/{id}/skip-plan',
     summary: 'show what a skip would pass over, and which steps would run in their place',
     input: {
       ...which,
@@ -448,7 +435,7 @@ export const operations = {
     show: formatSkipPlan,
   }),
   resume: change({
-    http: 'POST /transactions/{name}/{id}/resume',
+    http: 'POST /workflows/{name}/{id}/resume',
     summary: 'continue a failed workflow; finished steps keep their results',
     input: {
       ...which,
@@ -466,14 +453,14 @@ export const operations = {
     show: (answer, { dryRun }) => (dryRun ? '' : 'resume accepted\n') + formatPlan(answer),
   }),
   restart: change({
-    http: 'POST /transactions/{name}/{id}/restart',
+    http: 'POST /workflows/{name}/{id}/restart',
     summary: 'run a workflow again from a step, without undoing anything',
     input: {
       ...which,
       step: step.describe('the step to restart from (default: the first)'),
       dryRun: details.dryRun,
     },
-    answer: status,
+    answer: statusFields.extend(plan.partial().shape),
     run: async ({ workflows, runs }, { name, id, ...given }, call) => {
       const workflow = workflows.open(name)
       const { step, dryRun } = given
@@ -493,7 +480,7 @@ export const operations = {
     reason: details.reason,
   }),
   bulk: change({
-    http: 'POST /transactions/bulk',
+    http: 'POST /workflows/bulk',
     summary: 'apply an action to all workflows and transactions that match a search',
     input: {
       action: z.enum(Object.keys(acts) as [Action]),
@@ -516,7 +503,7 @@ export const operations = {
       cursor: words.optional(),
     }),
     run: async (
-      { workflows, runs, world },
+      { workflows, runs },
       { action: kind, force, step, result, reason, dryRun, repeat, keep, ...query },
       call,
     ) => {
@@ -528,13 +515,13 @@ export const operations = {
             Reflect.get(given, field),
             `left out, unless the action is ${kinds.join(' or ')}`,
           )
-      const { transactions: found, cursor } = await workflows.search({
+      const { runs: found, cursor } = await workflows.search({
         ...withParent(query),
         ...limitsOf(call),
       })
       const failed: { name: string; id: string; error: string }[] = []
       const unknown = found.length === 0 ? await unknownName(runs, query.name, call) : undefined
-      if (unknown !== undefined && !keeps(world, 'unknown-names')) throw unknown
+      if (unknown !== undefined) throw unknown
       const plans: RerunPlan[] = []
       let [changed, refused] = [0, 0]
       const act = async ({ name, id }: WorkflowStatus): Promise<void> => {
@@ -559,7 +546,7 @@ export const operations = {
         failed,
         cursor,
         steps: dryRun ? stepCounts(plans) : undefined,
-        note: refused > 0 ? refusedNote : unknown?.message,
+        note: refused > 0 ? refusedNote : undefined,
       }
     },
     remark: ({ note }) => (note === undefined ? '' : textLines([note])),

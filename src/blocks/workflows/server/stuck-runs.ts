@@ -1,5 +1,4 @@
 import { commandLine, type StuckWork, stuckAfterMs } from '../../../core/block/stuck-work.ts'
-import { prefixRange } from '../../../core/base/bytes.ts'
 import type { Scrape } from '../../../server/metrics/block-metrics.ts'
 import { QueueKeys } from '../../queues/queue-keys.ts'
 import { placeOf, queuedJob, queueOf, type RunRecord } from '../model/run-record.ts'
@@ -77,11 +76,9 @@ export class StuckRuns {
     return (await this.#search.page(all, { timeoutMs: this.#scrape.timeoutMs })).runs
   }
 
-  /** Workers of version 0.1.0 are listed apart. */
   async #hasWorker(queue: string): Promise<boolean> {
-    const [{ store, timeoutMs }, keys] = [this.#scrape, new QueueKeys(queue)]
-    for (const range of [keys.range('members'), prefixRange(`${keys.prefix}workers/`)])
-      if ((await store.range({ ...range, countOnly: true }, { timeoutMs })).count > 0) return true
-    return false
+    const { store, timeoutMs } = this.#scrape
+    const members = new QueueKeys(queue).range('members')
+    return (await store.range({ ...members, countOnly: true }, { timeoutMs })).count > 0
   }
 }

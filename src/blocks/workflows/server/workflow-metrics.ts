@@ -68,8 +68,8 @@ export const plugin = blockMetrics({
   examine: (scrape) => withSearch(scrape, (search) => examine(search, scrape)),
   table: {
     'transactions{name,state}': [
-      'Unfinished sagas and transactions, by state: open (all of them), failing, or parked (stopped by an error, until it passes or an operator acts)',
-      (transactions) => byField(transactions, ['open', 'failing', 'parked']),
+      'Unfinished workflows and transactions, by state: open (all of them), failing, or parked (stopped by an error, until it passes or an operator acts)',
+      (readings) => byField(readings, ['open', 'failing', 'parked']),
     ],
     'workflow_failed_runs{workflow,cause}': [
       'Failed runs that nobody has resumed or cancelled, among the 100 that expire last: exhausted (a step reached its limit), or rejected (by the code or a final HTTP error)',
