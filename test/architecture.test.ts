@@ -13,6 +13,7 @@ import {
   usersOf,
 } from './architecture/layers.ts'
 import { nameViolations } from './architecture/names.ts'
+import { deprecations, migrationViolations, releaseNumbers } from './architecture/releases.ts'
 import { repeatedExpectations } from './architecture/repeated-expectations.ts'
 import { isTest, readSources } from './architecture/source-tree.ts'
 import { workflowEngineViolations, workflowFolderViolations } from './architecture/workflow-engine.ts'
@@ -48,6 +49,14 @@ describe('the architecture', () => {
 
   test('the folders of workflows form no cycle', () => {
     expect(workflowFolderViolations(library)).toEqual([])
+  })
+
+  test('only migrations name a release, and only their own block imports them', () => {
+    expect([...releaseNumbers(library), ...migrationViolations(library)]).toEqual([])
+  })
+
+  test('no name is deprecated', () => {
+    expect(deprecations(library)).toEqual([])
   })
 
   test('apps use the published exports only', () => {

@@ -6,7 +6,6 @@ import { deskOf } from '../src/blocks/queues/safe-bed.test-support.ts'
 import { operations } from '../src/blocks/resilience/resilience-operations.ts'
 import { createDeferred } from '../src/core/base/deferred.ts'
 import { type App, overriding, simulate, sleep } from '../src/core/block/test-bed.test-support.ts'
-import type { Compatibility } from '../src/core/contracts/world.ts'
 import { open } from '../src/index.ts'
 import { reject } from '../src/core/retries/retry-errors.ts'
 import { workFindings } from '../src/server/diagnosis/work-findings.ts'
@@ -14,8 +13,7 @@ import { loadBlockMetrics } from '../src/server/metrics/block-metrics.ts'
 
 beforeAll(async () => void (await loadBlockMetrics()))
 
-const clientOf = ({ store, world }: App, compatibility: Compatibility = '0.5') =>
-  new Althing(overriding(store, {}), world, { compatibility })
+const clientOf = ({ store, world }: App) => new Althing(overriding(store, {}), world)
 
 const kinds = {
   job({ queues }, work) {
@@ -37,27 +35,24 @@ const kinds = {
 } satisfies Record<string, (althing: Althing, work: () => Promise<void>) => Promise<unknown>>
 
 test.each([
-  ['job', '0.5', { every: '10s' }, 'ab'],
-  ['step', '0.5', { every: '10s' }, 'ab'],
-  ['tell', '0.5', { every: '10s' }, 'ab'],
-  ['task', '0.5', { every: '10s' }, 'ab'],
-  ['cron', '0.5', { every: '10s' }, 'ab'],
-  ['job', '0.4', { every: '10s' }, 'a'],
-  ['job', '0.5', { every: '10s', wait: 0 }, 'aaa'],
-  ['step', '0.5', { every: '25s' }, 'aaa'],
-] as const)(
-  'a %s of %s with two calls through the limit %j makes the calls %s',
-  (kind, setting, limit, wanted) =>
-    simulate(async (app) => {
-      const althing = clientOf(app, setting)
-      const policy = althing.resilience.policy('api', { limit: { calls: 1, ...limit } })
-      let calls = ''
-      await kinds[kind](althing, async () => {
-        for (const call of 'ab') await policy.run(() => (calls += call))
-      })
-      await sleep(app.world, wanted === 'aaa' ? 200_000 : 30_000)
-      expect(calls).toBe(wanted)
-    }),
+  ['job', { every: '10s' }, 'ab'],
+  ['step', { every: '10s' }, 'ab'],
+  ['tell', { every: '10s' }, 'ab'],
+  ['task', { every: '10s' }, 'ab'],
+  ['cron', { every: '10s' }, 'ab'],
+  ['job', { every: '10s', wait: 0 }, 'aaa'],
+  ['step', { every: '25s' }, 'aaa'],
+] as const)('a %s with two calls through the limit %j makes the calls %s', (kind, limit, wanted) =>
+  simulate(async (app) => {
+    const althing = clientOf(app)
+    const policy = althing.resilience.policy('api', { limit: { calls: 1, ...limit } })
+    let calls = ''
+    await kinds[kind](althing, async () => {
+      for (const call of 'ab') await policy.run(() => (calls += call))
+    })
+    await sleep(app.world, wanted === 'aaa' ? 200_000 : 30_000)
+    expect(calls).toBe(wanted)
+  }),
 )
 
 test('a second call with a fallback, or with another key, does not wait', () =>
@@ -107,41 +102,38 @@ test('a slow terminate does not end the output of the resumed run', () =>
     expect([(await runs.status('a')).state, await bus.live('a').read()]).toEqual(['running', undefined])
   }))
 
-test.each(['0.4', '0.5'] as const)(
-  'with %s, a stop from a process that has not opened the actor type',
-  (setting) =>
-    simulate(async (app) => {
-      const [host, other, isNew] = [clientOf(app), clientOf(app, setting), setting === '0.5']
-      const [runs, jobs] = [host.workflows.open('run'), host.queues.open('job')]
-      // The host commits its starts, but never gets to deliver them.
-      runs.start = jobs.add = () => new Promise<never>(() => {})
-      const owners = host.actors.open('owners', {
-        state: {},
-        partitions: 1,
-        targets: [runs, jobs],
-        methods: {
-          start(self) {
-            self.startWorkflow(runs, 0, { id: 'a', onEnd: 'finish' })
-            self.addJob(jobs, 0, { id: 'a', onEnd: 'finish' })
-          },
-          finish: (_, { state }: { state: string }) => void heard.push(state),
+test('a stop comes from a process that has not opened the actor type', () =>
+  simulate(async (app) => {
+    const [host, other] = [clientOf(app), clientOf(app)]
+    const [runs, jobs] = [host.workflows.open('run'), host.queues.open('job')]
+    // The host commits its starts, but never gets to deliver them.
+    runs.start = jobs.add = () => new Promise<never>(() => {})
+    const owners = host.actors.open('owners', {
+      state: {},
+      partitions: 1,
+      targets: [runs, jobs],
+      methods: {
+        start(self) {
+          self.startWorkflow(runs, 0, { id: 'a', onEnd: 'finish' })
+          self.addJob(jobs, 0, { id: 'a', onEnd: 'finish' })
         },
-      })
-      const heard: string[] = []
-      await owners.host()
-      await owners.call('ada', 'start')
-      expect(await other.queues.open('job').cancel('other')).toBe(false)
-      expect(await other.queues.open('job').cancel('a')).toBe(isNew)
-      expect(
-        await other.workflows
-          .open('run')
-          .terminate('a')
-          .catch(({ code }) => code),
-      ).toBe(isNew || 'not-found')
-      await sleep(app.world, 5_000)
-      expect(heard.sort()).toEqual(isNew ? ['cancelled', 'terminated'] : [])
-    }),
-)
+        finish: (_, { state }: { state: string }) => void heard.push(state),
+      },
+    })
+    const heard: string[] = []
+    await owners.host()
+    await owners.call('ada', 'start')
+    expect(await other.queues.open('job').cancel('other')).toBe(false)
+    expect(await other.queues.open('job').cancel('a')).toBe(true)
+    expect(
+      await other.workflows
+        .open('run')
+        .terminate('a')
+        .catch(({ code }) => code),
+    ).toBe(true)
+    await sleep(app.world, 5_000)
+    expect(heard.sort()).toEqual(['cancelled', 'terminated'])
+  }))
 
 test('doctor shows a failed cron run until one succeeds', () =>
   simulate(async (app) => {
@@ -174,7 +166,7 @@ test('doctor counts rejected workflows, and warns only once a step runs out of a
   }))
 
 test("an operator sees, resets and changes the gateway's rate limit", async () => {
-  await using althing = await open('memory:', { compatibility: '0.5' })
+  await using althing = await open('memory:')
   await using gateway = await createGateway(althing, {
     service: 'shop',
     listen: '127.0.0.1:0',
@@ -201,7 +193,7 @@ test("signals that wait for an actor's burst of starts leave the store time to d
     let line = Promise.resolve()
     const txn: typeof store.txn = (...request) =>
       (line = line.then(() => sleep(world, 3))).then(() => store.txn(...request))
-    const { workflows, actors } = new Althing(overriding(store, { txn }), world, { compatibility: '0.5' })
+    const { workflows, actors } = new Althing(overriding(store, { txn }), world)
     const flow = workflows.open('flow', (workflow) => workflow.waitFor('go'))
     const users = actors.open('users', {
       state: {},

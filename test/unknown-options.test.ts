@@ -3,7 +3,7 @@ import { createMemoryCache } from 'althing/cache'
 import { Membership, openDatagramTransport } from 'althing/membership'
 import { createGateway } from 'althing/traffic'
 import { NodeHttpProxyHost } from 'althing/world'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 
 async function openAndCloseGateway({ world, discovery }: Althing, options: object): Promise<void> {
   const gateway = await createGateway(
@@ -38,7 +38,7 @@ const calls: Record<string, (althing: Althing, wrong: object) => unknown> = {
   datacenter: ({ ids }, wrong) => ids.snowflake('a', wrong),
   maxStep: ({ ids }, wrong) => ids.segment('a', wrong),
   grace: ({ caches }, wrong) => caches.open('a', wrong),
-  max: ({ world }, wrong) => createMemoryCache({ world, entriesMax: 5, ...wrong }),
+  max: ({ world }, wrong) => createMemoryCache({ world, maxEntries: 5, ...wrong }),
   jobId: ({ queues }, wrong) => queues.open('a').add(1, wrong),
   tz: ({ queues }, wrong) => queues.open('a').repeat('a', 1, { cron: '0 8 * * *', ...wrong }),
   limiter: ({ queues }, wrong) => queues.open('a', wrong),
@@ -46,31 +46,26 @@ const calls: Record<string, (althing: Althing, wrong: object) => unknown> = {
   changeOrigin: (althing, wrong) => openAndCloseGateway(althing, wrong),
   proxyTimeout: (althing, wrong) => openAndCloseGateway(althing, { limits: wrong }),
   ttl: ({ store }, wrong) => store.put('a', 1, wrong),
-  'a bare number': ({ locks }) => locks.acquire('a', 5_000 as never),
 }
 
-test.each(Object.entries(calls))('a call with %s still works, and warns once', async (field, call) => {
-  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
-  onTestFinished(() => warn.mockRestore())
-  for (const value of ['hunter2', 'again']) {
-    await using althing = await open('memory:', { accept: ['durable'] })
-    await call(althing, { [field]: value })
-  }
-  const texts = warn.mock.calls.map(([text]) => text)
-  expect(texts).toEqual([expect.stringMatching(`^${field} is not an option; the options are [a-zA-Z, ]+$`)])
+test.each(Object.entries(calls))('a call with %s is refused, without its value', async (field, call) => {
+  await using althing = await open('memory:', { accept: ['durable'] })
+  const calling = async () => await call(althing, { [field]: 'hunter2' })
+  await expect(calling).rejects.toMatchObject({
+    code: 'invalid-argument',
+    message: expect.stringMatching(`^${field} is not an option; the options are (?!.*hunter2)`),
+  })
 })
 
-test('an option that only similar calls honour is named in a warning', async () => {
-  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
-  onTestFinished(() => warn.mockRestore())
+test('a bare number in place of the options is refused', async () => {
+  await using althing = await open('memory:')
+  await expect(althing.locks.acquire('a', 5_000 as never)).rejects.toThrow('must be an object')
+})
+
+test('an option that only similar calls honour is refused', async () => {
   await using althing = await open('memory:', { accept: ['durable'] })
   const inTransaction: object = { transaction: {} }
-  await althing.queues.open('a').cancel('a', inTransaction)
-  await althing.queues.open('a').repeat('a', 1, { every: '1h', id: 'b' })
-  await althing.atomics.value('a').set(1, inTransaction)
-  expect(warn.mock.calls.map(([text]) => String(text).split(':')[0]).sort()).toEqual([
-    'a write to the store ignores the option transaction',
-    'queue.cancel ignores the option transaction',
-    'queue.repeat ignores the option id',
-  ])
+  const refusal = 'transaction is not an option'
+  await expect(althing.queues.open('a').cancel('a', inTransaction)).rejects.toThrow(refusal)
+  await expect(althing.atomics.value('a').set(1, inTransaction)).rejects.toThrow(refusal)
 })

@@ -1,16 +1,14 @@
 import { promisify } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
-import type { Compatibility } from '../core/contracts/world.ts'
 import { createSessionStore } from '../frameworks/sessions/session-store.ts'
 import { type Althing, open } from './althing.ts'
 import { operations as configs } from './config/config-operations.ts'
 import { operations as services } from './discovery/service-operations.ts'
 import { createGateway } from './gateway/adapters/node-gateway.ts'
 import { LockOverview } from './locks/lock-overview.ts'
-import { Atomics } from './primitives/atomics.ts'
 
-async function opened(compatibility: Compatibility = '0.5') {
-  const althing = await open('memory:', { compatibility })
+async function opened() {
+  const althing = await open('memory:')
   onTestFinished(() => althing.close())
   return althing
 }
@@ -37,8 +35,7 @@ const calls: Record<string, (althing: Althing, extra: object) => unknown> = {
   'tree.create': ({ tree }, extra) => tree.create('/a', undefined, extra),
 }
 
-test.each(Object.entries(calls))('%s refuses an unknown option only under 0.5', async (_name, call) => {
-  await call(await opened('0.4'), { permits: 2 })
+test.each(Object.entries(calls))('%s refuses an unknown option', async (_name, call) => {
   const althing = await opened()
   await expect(async () => await call(althing, { permits: 2 })).rejects.toThrow('permits is not an option')
   await call(althing, {})
@@ -61,24 +58,18 @@ test("`for await` reads every page of a configuration's history", async () => {
   expect(await config.history('shop', { limit: 2 })).toHaveLength(2)
 })
 
-test('an atomic date compares equal whichever setting wrote it', async () => {
-  const { atomics, raw: store, world } = await opened()
-  await using without = new Atomics({ store, world: { ...world, compatibility: '0.4' } })
-  const [older, newer] = [without.value('due'), atomics.value('due')]
-  await older.set(new Date(1))
-  expect(await newer.compareAndSet(new Date(1), new Date(2))).toBe(true)
-  expect(await newer.get()).toEqual(new Date(2))
-  expect(await older.compareAndSet(new Date(1), null)).toBe(false)
-  expect(await older.compareAndSet(new Date(2), null)).toBe(true)
+test('an atomic date compares equal to one that is stored as text', async () => {
+  const due = (await opened()).atomics.value('due')
+  await due.set(new Date(1).toISOString())
+  expect(await due.compareAndSet(new Date(1), new Date(2))).toBe(true)
+  expect(await due.get()).toEqual(new Date(2))
+  expect(await due.compareAndSet(new Date(1), null)).toBe(false)
 })
 
-test.each([
-  ['0.4', new Date(0).toISOString()],
-  ['0.5', new Date(0)],
-] as const)('a date in a web session under %s', async (release, since) => {
-  const store = createSessionStore({ althing: await opened(release) })
+test('a date in a web session stays a date', async () => {
+  const store = createSessionStore({ althing: await opened() })
   await new Promise((resolve) => store.set('id', { cookie: {}, since: new Date(0) }, resolve))
-  expect(await promisify(store.get)('id')).toMatchObject({ since })
+  expect(await promisify(store.get)('id')).toMatchObject({ since: new Date(0) })
 })
 
 test('locks are found by the start of their name, however many hold one', async () => {
@@ -103,5 +94,4 @@ test('a change to a mistyped name suggests the nearest', async () => {
   await althing.discovery.register({ service: 'shop', id: 'orders', address: '127.0.0.1:1' })
   const deregister = (at: Althing) => services.deregister.run(deskOf(at), { name: 'shop', id: 'order' }, {})
   await expect(deregister(althing)).rejects.toThrow(hint)
-  expect(await deregister(await opened('0.4'))).toEqual({ removed: false })
 })

@@ -5,6 +5,7 @@ import { forbiddenUses } from './forbidden.ts'
 import { longFunctions } from './function-length.ts'
 import { appViolations, barrelViolations, consoleViolations, layerViolations } from './layers.ts'
 import { nameViolations } from './names.ts'
+import { migrationViolations, releaseNumbers } from './releases.ts'
 import { repeatedExpectations } from './repeated-expectations.ts'
 import { parseSource } from './source-tree.ts'
 import { tracesIn } from './tracked-text.ts'
@@ -21,6 +22,24 @@ describe('the rules themselves', () => {
     expect(layerViolations([file])).toEqual([
       expect.stringMatching(/^src\/protocols\/raft\/raft\.ts:2 imports src\/cluster/),
     ])
+  })
+
+  test.each([
+    ["const isOld = record.release === '0.3'", 1],
+    ['// Workers of 0.4 ignore this field.', 1],
+    ['/** Absent before 0.5. */', 1],
+    ['// 0.1.0 wrote no mark.', 1],
+    ['// It takes a share of 0.5 % on 127.0.0.1, from 0.1 to 0.9.', 0],
+    ['const share = 0.5', 0],
+  ])('%s names %i releases, which only a migration may', (line, count) => {
+    expect(releaseNumbers([source('src/blocks/queues/queue.ts', line)])).toHaveLength(count)
+    expect(releaseNumbers([source('src/blocks/queues/migrations/old-records.ts', line)])).toEqual([])
+  })
+
+  test("another block's migration cannot be imported", () => {
+    const line = "import { moveQueue } from '../queues/migrations/queue-move.ts'"
+    expect(migrationViolations([source('src/blocks/queues/queue.ts', line)])).toEqual([])
+    expect(migrationViolations([source('src/blocks/cron/cron.ts', line)])).toHaveLength(1)
   })
 
   test('testing is imported by no other part of the library', () => {

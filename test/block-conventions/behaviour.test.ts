@@ -8,7 +8,6 @@ import { eventually, simulate, sleep } from '../../src/core/block/test-bed.test-
 import { Althing, open, openBlobs } from '../../src/index.ts'
 import { scratchFolder } from '../processes/support/scratch-folder.ts'
 
-const safe = { compatibility: '0.5' } as const
 const names = ['a', 'aa', 'b', 'c', 'é']
 
 async function all<Item>(items: AsyncIterable<Item>, field: keyof Item): Promise<unknown[]> {
@@ -19,22 +18,16 @@ async function all<Item>(items: AsyncIterable<Item>, field: keyof Item): Promise
 
 describe('options', () => {
   test('an unknown one changes nothing, and the error suggests a name', async () => {
-    await using althing = await open('memory:', safe)
+    await using althing = await open('memory:')
     await expect(althing.store.put('a', 1, { laese: 1 } as object)).rejects.toThrow(
       'timeout; did you mean "lease"?',
     )
     expect(await althing.store.get('a', { other: undefined } as object)).toBeUndefined()
-    await expect(open('memory:', { ...safe, ...{ maxOutgae: '1m' } })).rejects.toThrow('"maxOutage"')
-  })
-
-  test('without the setting, what a call ignored stays ignored', async () => {
-    await using althing = await open('memory:')
-    for (const options of [{ colour: 1 }, { timeout: 0 }, { timeout: { request: 5 } }])
-      expect(await althing.store.get('a', options as object)).toBeUndefined()
+    await expect(open('memory:', { maxOutgae: '1m' } as object)).rejects.toThrow('"maxOutage"')
   })
 
   test("a call passes on none that Althing's own calls refuse", async () => {
-    await using althing = await open('memory:', { ...safe, accept: ['durable'] })
+    await using althing = await open('memory:', { accept: ['durable'] })
     const { fence } = await althing.locks.acquire('a')
     expect(await althing.store.update('a', () => 1, { fence, timeout: '1m' })).toBe(1)
     await althing.caches.open('a', { load: () => 1 }).warm(['a'], { concurrency: 1 })
@@ -44,21 +37,15 @@ describe('options', () => {
     simulate(async ({ store, world }, bed) => {
       bed.isolate('node')
       const startMs = world.clock.monotonicMs()
-      await expect(new Althing(store, world, safe).store.get('a', { timeout: '1s' })).rejects.toMatchObject({
+      await expect(new Althing(store, world).store.get('a', { timeout: '1s' })).rejects.toMatchObject({
         retryable: true,
       })
       expect(Math.round((world.clock.monotonicMs() - startMs) / 1_000)).toBe(1)
     }))
 
-  test('without the setting, an endless timeout and a ttl of 0 stay ignored', () =>
-    simulate(async ({ store, world }) => {
-      expect(await new Althing(store, world).store.get('a', { timeout: Infinity })).toBeUndefined()
-      expect(() => createMemoryCache({ world }).set('a', 1, { ttl: 0 })).not.toThrow()
-    }))
-
   test('a timeout ends a slow load or upload, and spares a call that is in time', () =>
     simulate(async ({ world }) => {
-      const { caches, files } = await open('memory:', { ...safe, world, accept: ['durable'] })
+      const { caches, files } = await open('memory:', { world, accept: ['durable'] })
       const cache = caches.open('a', { load: () => sleep(world, 3_000).then(() => 1) })
       await expect(cache.get('a', { timeout: '1s' })).rejects.toMatchObject({ code: 'timeout' })
       expect(await cache.get('a', { timeout: '3s' })).toBe(1)
@@ -72,7 +59,7 @@ describe('options', () => {
 
   test('a memory cache takes durations', () =>
     simulate(async ({ world }) => {
-      const cache = createMemoryCache({ world: { ...world, ...safe }, ttl: '1m' })
+      const cache = createMemoryCache({ world, ttl: '1m' })
       cache.set('usual', 1)
       cache.set('long', 1, { ttl: '2m' })
       cache.set('idle', 1, { ttl: Infinity, idle: '1s' })
@@ -112,7 +99,7 @@ describe.each([1, 2, 5])('for await, with pages of %i', (limit) => {
 
   test('gives every file, blob and entry of a read model', async () => {
     await using althing = await open('memory:', { accept: ['durable'] })
-    const blobs = await openBlobs('memory:', safe)
+    const blobs = await openBlobs('memory:')
     onTestFinished(() => blobs.close())
     const events = althing.topics.events('a', { types: { a: {} } })
     const projection = events.projection('a', { apply: ({ stream }, state) => state.put(stream, 1) })
@@ -148,12 +135,11 @@ const workers = {
 
 describe.each(Object.entries(workers))('a %s', (_, start) => {
   test.each([
-    ['waits in close() with the setting', '0.5', 'worker', ['began', 'ended']],
-    ['does not wait without it', '0.4', 'worker', ['began']],
-    ['never holds up althing.close()', '0.5', 'althing', ['began']],
-  ] as const)('%s', (_, compatibility, closed, expected) =>
+    ['waits in close()', 'worker', ['began', 'ended']],
+    ['never holds up althing.close()', 'althing', ['began']],
+  ] as const)('%s', (_, closed, expected) =>
     simulate(async ({ world }) => {
-      const althing = await open('memory:', { world, compatibility })
+      const althing = await open('memory:', { world })
       const seen: string[] = []
       const worker = await start(althing, async () => {
         seen.push('began')
@@ -182,8 +168,8 @@ describe('a mistyped name', () => {
     ['topics remove odrers', 'fails'],
     ['topics remove-group orders odrers', 'fails'],
     ['streams remove odrers', 'fails'],
-    ['caches clear odrers', 'fails with the setting'],
-    ['bus unbind odrers mail', 'fails with the setting'],
+    ['caches clear odrers', 'fails'],
+    ['bus unbind odrers mail', 'fails'],
     ['topics reset-offsets orders odrers start', 'warns'],
   ])('althing %s %s', async (command, outcome) => {
     const url = `file:${scratchFolder('names')}`
@@ -194,12 +180,8 @@ describe('a mistyped name', () => {
     await althing.bus.exchange('orders', { kind: 'fanout' }).bind('mail')
     await althing.streams.run('orders', (flow) => flow.from(orders).to(althing.topics.open('copy')))
     await althing.close()
-    const run = () => runCommand([...command.split(' '), '--url', url])
-    const before = await run()
-    expect(before.err).toContain('did you mean "orders"?')
-    expect(before.code !== 0).toBe(outcome === 'fails')
-    onTestFinished(() => void vi.unstubAllEnvs())
-    vi.stubEnv('ALTHING_COMPATIBILITY', '0.5')
-    expect((await run()).code !== 0).toBe(outcome !== 'warns')
+    const { err, code } = await runCommand([...command.split(' '), '--url', url])
+    expect(err).toContain('did you mean "orders"?')
+    expect(code !== 0).toBe(outcome === 'fails')
   })
 })

@@ -3,7 +3,6 @@ import type ts from 'typescript-5'
 import { expect, test } from 'vitest'
 import { settledWithin } from '../../src/core/contracts/waiting.ts'
 import { isAlthingError, open } from '../../src/index.ts'
-import { deprecatedUses } from './deprecated-uses.ts'
 import { type Exceptions, exceptions } from './exceptions.ts'
 import {
   awaited,
@@ -11,30 +10,24 @@ import {
   calls,
   checker,
   fieldsOf,
-  isDeprecated,
-  program,
-  programs,
+  isInternal,
   rootExports,
   typeOf,
 } from './public-surface.ts'
 import { errorOf } from './sample-calls.ts'
 
-const current = calls.filter((call) => !call.isDeprecated)
 const withOptions = calls.filter(({ optionsAt }) => optionsAt >= 0)
 const optionsOf = (call: Call): ts.Symbol[] => fieldsOf(call.parameters[call.optionsAt] as ts.Type)
 const has = (type: ts.Type, name: string): boolean =>
   type.getProperties().some((each) => each.name.startsWith(name))
 
-/** The options that are not deprecated, and those nested in them. */
-const options = withOptions
-  .filter((call) => !call.isDeprecated)
-  .flatMap((call) =>
-    optionsOf(call)
-      .filter((option) => !isDeprecated(option))
-      .flatMap((option) => [option, ...(option.name === 'transaction' ? [] : fieldsOf(typeOf(option)))])
-      .filter((option) => !isDeprecated(option) && typeOf(option).getCallSignatures().length === 0)
-      .map((option) => ({ id: `${call.id}(${option.name})`, name: option.name, type: typeOf(option) })),
-  )
+/** The options, and those nested in them. */
+const options = withOptions.flatMap((call) =>
+  optionsOf(call)
+    .flatMap((option) => [option, ...(option.name === 'transaction' ? [] : fieldsOf(typeOf(option)))])
+    .filter((option) => !isInternal(option) && typeOf(option).getCallSignatures().length === 0)
+    .map((option) => ({ id: `${call.id}(${option.name})`, name: option.name, type: typeOf(option) })),
+)
 
 /** An exception that no longer applies fails too. */
 function expectOnly(
@@ -56,7 +49,7 @@ async function expectRefusals(
 ): Promise<void> {
   const found = []
   for (const call of tried) {
-    await using althing = await open('memory:', { compatibility: '0.5', accept: ['durable'] })
+    await using althing = await open('memory:', { accept: ['durable'] })
     let error: unknown = 'it is still waiting'
     await settledWithin(
       althing.world,
@@ -126,7 +119,7 @@ test('every list works with for await', () => {
   const isList = (type: ts.Type): boolean =>
     has(type, 'flatMap') || /(Page|List)$/.test(type.getSymbol()?.name ?? '')
   expectOnly(
-    current.filter(
+    calls.filter(
       ({ result }) => has(result, 'finally') && isList(awaited(result)) && !has(result, '__@asyncIterator'),
     ),
     exceptions.lists,
@@ -134,7 +127,7 @@ test('every list works with for await', () => {
 })
 
 test('a named handle comes from open, and the root exports its type', () => {
-  const makers = current.filter(
+  const makers = calls.filter(
     ({ parameters: [first], result }) =>
       first === checker.getStringType() &&
       calls.some(({ owner }) => owner === result.getSymbol()?.name.replace('Typed', '')),
@@ -151,7 +144,7 @@ test('a named handle comes from open, and the root exports its type', () => {
 })
 
 test('whatever can be stopped has close, and works with await using', () => {
-  const stoppable = current.filter(({ result }) =>
+  const stoppable = calls.filter(({ result }) =>
     ['close', 'drain', 'stop'].some((name) => awaited(result).getProperty(name)),
   )
   expectOnly(
@@ -167,18 +160,5 @@ test('dead letters have the same three calls everywhere', () => {
   const wanted = ['Queue', 'Actors', 'Outbox', 'Topic'].flatMap((owner) =>
     ['deadLetters', 'replayDeadLetter', 'dropDeadLetter'].map((name) => `${owner}.${name}`),
   )
-  expect(wanted.filter((each) => !current.some(({ id }) => id === each))).toEqual([])
-})
-
-test('every older name is marked as deprecated', () => {
-  expect(
-    program
-      .getSourceFiles()
-      .filter(({ text }) => text.includes('Older name of'))
-      .map(({ fileName }) => fileName),
-  ).toEqual([])
-})
-
-test('the examples, the starters and Agora use no deprecated name', () => {
-  expect(programs.flatMap(deprecatedUses)).toEqual([])
+  expect(wanted.filter((each) => !calls.some(({ id }) => id === each))).toEqual([])
 })

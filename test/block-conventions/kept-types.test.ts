@@ -1,15 +1,12 @@
-// The edges of `compatibility: '0.6'` for values. `test/seams/values.test.ts` sends them through every block.
-import { pathToFileURL } from 'node:url'
-import { expect, expectTypeOf, onTestFinished, test, vi } from 'vitest'
+// The edges of values that keep their types. `test/seams/values.test.ts` sends them through every block.
+import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { runCommand } from '../../src/cli/command-run.test-support.ts'
 import { exactJson, parseExactJson } from '../../src/core/base/exact-json.ts'
-import { Althing, open, type OpenOptions, type Stored, type WorkflowContext } from '../../src/index.ts'
+import { type Althing, open, type Stored, type WorkflowContext } from '../../src/index.ts'
 import { replayWorkflow } from '../../src/testing/workflows/index.ts'
-import { cachedRelease } from '../processes/support/previous-release.ts'
 import { scratchFolder } from '../processes/support/scratch-folder.ts'
 
-const newest = { compatibility: '0.6' } as const
 const value = () => ({
   map: new Map([['a', 1n]]),
   set: new Set<number>(),
@@ -18,10 +15,9 @@ const value = () => ({
 })
 const asPlain = { map: [['a', 1]], set: [], vector: [0.5], id: 7 }
 
-async function opened(options: OpenOptions): Promise<Althing> {
-  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
-  const althing = await open('memory:', { accept: ['durable'], ...options })
-  onTestFinished(() => althing.close().finally(() => warn.mockRestore()))
+async function opened(): Promise<Althing> {
+  const althing = await open('memory:', { accept: ['durable'] })
+  onTestFinished(() => althing.close())
   return althing
 }
 
@@ -39,32 +35,14 @@ test('the stored forms never change, and are plain JSON to other programs', () =
 })
 
 test('a refusal names the key of a Map, and the place in a Set', async () => {
-  const { store } = await opened(newest)
+  const { store } = await opened()
   await expect(store.put('a', { hits: new Map([['b', new Set([1, Number.NaN])]]) })).rejects.toThrow(
     'value.hits.get("b")[1] is',
   )
 })
 
-test.each([true, false])('keepDates: %s leaves the other types kept', async (keepDates) => {
-  const { workflows } = await opened({ ...newest, keepDates })
-  const result = await workflows
-    .open('a', (workflow) => workflow.step('a', () => [value(), new Date(1)]))
-    .run(null)
-  expect(result).toEqual([value(), keepDates ? new Date(1) : new Date(1).toJSON()])
-})
-
-test("under '0.5' a step's Map is still emptied, but one that was stored is written back", async () => {
-  const older = await opened({ compatibility: '0.5' })
-  const flow = older.workflows.open('a', (workflow) => workflow.step('a', () => value().map))
-  expect(await flow.run(null)).toEqual({})
-  await using newer = new Althing(older.raw, older.world, newest)
-  await newer.store.put('a', value().map)
-  await older.store.update('a', (map) => ({ map }))
-  expect((await newer.store.get('a'))?.value).toEqual({ map: value().map })
-})
-
 test('a message type with a schema, which sees plain JSON, refuses a Map', async () => {
-  const { topics } = await opened(newest)
+  const { topics } = await opened()
   const events = topics.events('a', { types: { a: { schema: z.any() } } })
   await expect(events.append('a', [{ type: 'a', data: value() }], { expectedVersion: 0 })).rejects.toThrow(
     'data.map',
@@ -72,13 +50,13 @@ test('a message type with a schema, which sees plain JSON, refuses a Map', async
 })
 
 test('a job may end with a fetch', async () => {
-  const queue = (await opened(newest)).queues.open('a')
+  const queue = (await opened()).queues.open('a')
   queue.process(() => new Response('ok'))
   await expect((await queue.add(1)).result()).resolves.toBeDefined()
 })
 
 test("a cache's callers get their own Map", async () => {
-  const cache = (await opened(newest)).caches.open<Map<string, bigint>>('a')
+  const cache = (await opened()).caches.open<Map<string, bigint>>('a')
   ;(await cache.getOrLoad('a', () => value().map))?.clear()
   expect(await cache.get('a')).toEqual(value().map)
 })
@@ -88,7 +66,7 @@ test('a history that was saved as JSON replays with its Map', async () => {
     const hits = await workflow.step('search', () => new Map([['a', 'read']]))
     await workflow.step(hits.get('a') ?? 'lost', () => {})
   }
-  const flow = (await opened(newest)).workflows.open('a', body)
+  const flow = (await opened()).workflows.open('a', body)
   await flow.run(null, { id: 'a' })
   await expect(
     replayWorkflow(body, JSON.parse(JSON.stringify(await flow.history('a')))),
@@ -96,7 +74,7 @@ test('a history that was saved as JSON replays with its Map', async () => {
 })
 
 test("an actor's Set cannot change behind the store's back, and its effects must fit their targets", async () => {
-  const { actors, queues, topics } = await opened(newest)
+  const { actors, queues, topics } = await opened()
   const [jobs, news] = [queues.open<string, number>('jobs'), topics.open<string>('news')]
   jobs.process(({ data }) => data.length)
   const users = actors.open('users', {
@@ -131,8 +109,8 @@ class User {
   }
 }
 
-test("under '0.6', the type of a step's result shows what is lost", async () => {
-  await using althing = await open('memory:', { compatibility: '0.6', accept: ['durable'] })
+test("the type of a step's result shows what is lost", async () => {
+  await using althing = await open('memory:', { accept: ['durable'] })
   const helper = <Result>(workflow: WorkflowContext, run: () => Result): Promise<Result> =>
     workflow.step('any', run)
   const flow = althing.workflows.open('a', async (workflow) => {
@@ -153,18 +131,9 @@ test("under '0.6', the type of a step's result shows what is lost", async () => 
   expectTypeOf<Stored<[undefined, unknown, bigint]>>().toEqualTypeOf<[null, unknown, bigint]>()
 })
 
-test('with any other setting, the types are those of 0.5', () => {
-  const parsed = JSON.parse('{}')
-  expectTypeOf(() => open('memory:')).returns.resolves.toEqualTypeOf<Althing>()
-  expectTypeOf(() => open('memory:', { compatibility: '0.5' })).returns.resolves.toEqualTypeOf<Althing>()
-  expectTypeOf(() => open('memory:', parsed)).returns.resolves.toEqualTypeOf<Althing>()
-  expectTypeOf(() => open('memory:', { compatibility: parsed })).returns.resolves.toEqualTypeOf<Althing>()
-  expectTypeOf(() => open('memory:', parsed as OpenOptions)).returns.resolves.toEqualTypeOf<Althing>()
-})
-
 async function folderWithValues(): Promise<string> {
   const url = `file:${scratchFolder('types')}`
-  await using althing = await open(url, newest)
+  await using althing = await open(url)
   await althing.store.put('a', value())
   await althing.caches.open('a').set('a', value())
   await althing.queues.open('a').add(value())
@@ -174,15 +143,4 @@ async function folderWithValues(): Promise<string> {
 test('--json prints collections as arrays', async () => {
   const { out } = await runCommand(['caches', 'get', 'a', 'a', '--json', '--url', await folderWithValues()])
   expect(out).toContain(JSON.stringify(asPlain))
-})
-
-test('0.5 reads collections as arrays', { tags: 'long' }, async () => {
-  const release = await cachedRelease('3928da52')
-  if ('missing' in release) throw new Error(release.missing)
-  await using old: Althing = await (await import(pathToFileURL(release.entry).href)).open(
-    await folderWithValues(),
-  )
-  expect((await old.store.get('a'))?.value).toEqual(asPlain)
-  expect(await old.caches.open('a').get('a')).toEqual(asPlain)
-  expect((await old.queues.open('a').receive())?.data).toEqual({ ...asPlain, map: [['a', 1n]], id: 7n })
 })

@@ -1,6 +1,5 @@
 // What a program reaches from the result of `open()`, read from the declarations.
 import path from 'node:path'
-import { globSync } from 'tinyglobby'
 import ts from 'typescript-5'
 import { entryPoints } from '../../scripts/entry-points.mjs'
 import { root } from '../architecture/source-tree.ts'
@@ -10,20 +9,12 @@ export interface Call {
   readonly id: string
   readonly owner: string
   readonly name: string
-  readonly isDeprecated: boolean
   /** The parameter types of the overload that has most. */
   readonly parameters: readonly ts.Type[]
   /** The position of the options, or -1. */
   readonly optionsAt: number
   readonly result: ts.Type
 }
-
-/** The code that users copy. */
-export const programs = globSync(['docs/examples/**/*.ts', 'apps/**/*.ts'], {
-  cwd: root,
-  absolute: true,
-  ignore: ['**/node_modules', 'docs/**/*.test.ts', 'apps/agora/**/*.test*.ts'],
-})
 
 const entries = new Map(entryPoints.map(({ name, folder }) => [name, path.join(root, folder, 'index.ts')]))
 const entry = entries.get('althing') as string
@@ -36,7 +27,7 @@ const options = {
 }
 
 /** Other packages and parsed comments are left out, which saves most of the time. */
-export const program = ts.createProgram([entry, ...programs], options, {
+const program = ts.createProgram([entry], options, {
   ...ts.createCompilerHost(options),
   jsDocParsingMode: ts.JSDocParsingMode.ParseNone,
   resolveModuleNameLiterals: (names, from) =>
@@ -57,19 +48,19 @@ export const rootExports = checker.getExportsOfModule(
   checker.getSymbolAtLocation(program.getSourceFile(entry) as ts.SourceFile) as ts.Symbol,
 )
 
-export function commentOf(node: ts.Node): string {
+function commentOf(node: ts.Node): string {
   const owner = ts.isVariableDeclaration(node) ? node.parent.parent : node
   return owner.getSourceFile().text.slice(owner.pos, owner.getStart())
 }
 
-export function isDeprecated({ declarations: [first] = [] }: ts.Symbol): boolean {
-  return first !== undefined && commentOf(first).includes('@deprecated')
+export function isInternal({ declarations: [first] = [] }: ts.Symbol): boolean {
+  return first !== undefined && commentOf(first).includes('@internal')
 }
 
 export const typeOf = (symbol: ts.Symbol): ts.Type => checker.getTypeOfSymbol(symbol).getNonNullableType()
 export const awaited = (type: ts.Type): ts.Type => (checker.getAwaitedType(type) ?? type).getNonNullableType()
 
-export function isOurs(symbol: ts.Symbol | undefined): boolean {
+function isOurs(symbol: ts.Symbol | undefined): boolean {
   return symbol?.declarations?.[0]?.getSourceFile().isDeclarationFile === false
 }
 
@@ -84,7 +75,7 @@ function isVisible(member: ts.Symbol): boolean {
   if (node === undefined) return true
   return (
     !(ts.getCombinedModifierFlags(node) & ts.ModifierFlags.NonPublicAccessibilityModifier) &&
-    !/@internal|@deprecated Internal/.test(commentOf(node))
+    !isInternal(member)
   )
 }
 
@@ -103,7 +94,6 @@ function callOf(owner: string, member: ts.Symbol, signatures: readonly ts.Signat
     id: `${owner}.${name}`,
     owner,
     name,
-    isDeprecated: isDeprecated(member),
     parameters,
     optionsAt,
     result: longest.getReturnType(),

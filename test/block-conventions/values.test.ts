@@ -1,15 +1,12 @@
-// Dates and lost parts, with and without `compatibility: '0.5'`.
-import { pathToFileURL } from 'node:url'
+// Dates and lost parts in every block.
 import { deserialize, serialize } from 'node:v8'
-import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { z } from 'zod'
 import { runCommand } from '../../src/cli/command-run.test-support.ts'
 import { exactJson, parseExactJson } from '../../src/core/base/exact-json.ts'
-import { Althing, type OpenOptions, open } from '../../src/index.ts'
-import { cachedRelease } from '../processes/support/previous-release.ts'
+import { type Althing, open } from '../../src/index.ts'
 import { scratchFolder } from '../processes/support/scratch-folder.ts'
 
-const safe = { compatibility: '0.5' } as const
 const text = new Date(1).toISOString()
 const lookalike = { type: 'Buffer', data: [0, 255] }
 const value = { at: new Date(1), text, bytes: Buffer.from([0, 255]), lookalike }
@@ -18,10 +15,9 @@ const asText = { at: text, text, bytes: lookalike, lookalike }
 const copied = (input: unknown): unknown => deserialize(serialize(input))
 const echo = (input: unknown) => input
 
-async function opened(options: OpenOptions): Promise<Althing> {
-  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
-  const althing = await open('memory:', { accept: ['durable'], ...options })
-  onTestFinished(() => althing.close().finally(() => warn.mockRestore()))
+async function opened(): Promise<Althing> {
+  const althing = await open('memory:', { accept: ['durable'] })
+  onTestFinished(() => althing.close())
   return althing
 }
 
@@ -79,23 +75,17 @@ const trips: Record<string, (althing: Althing, value: unknown) => Promise<unknow
 }
 
 describe.each(Object.entries(trips))('%s', (_, trip) => {
-  test('keeps a date and a buffer only with the setting, and leaves text alone', async () => {
-    expect(await trip(await opened(safe), value)).toEqual(value)
-    expect(await trip(await opened({}), value)).toEqual(asText)
-    expect(await trip(await opened({ ...safe, keepDates: false }), value)).toEqual(asText)
+  test('keeps a date and a buffer, and leaves text alone', async () => {
+    expect(await trip(await opened(), value)).toEqual(value)
   })
 
-  test.each([new Map([[1, 2]]), Number.NaN, new Date('x')])('refuses %s with the setting', async (part) => {
-    await expect(trip(await opened(safe), { part })).rejects.toMatchObject({ code: 'invalid-argument' })
+  test.each([new Map([[1, 2]]), Number.NaN, new Date('x')])('refuses %s', async (part) => {
+    await expect(trip(await opened(), { part })).rejects.toMatchObject({ code: 'invalid-argument' })
   })
-})
-
-test('without the setting, a message only loses its Map', async () => {
-  expect(await trips['topic']?.(await opened({}), [new Map([[1, 2]])])).toEqual([{}])
 })
 
 test("a cache's loader and its later readers get the same date", async () => {
-  const { caches } = await opened(safe)
+  const { caches } = await opened()
   expect(await caches.open('a').getOrLoad('a', () => value)).toEqual(value)
   expect(await caches.open('a').get('a')).toEqual(value)
 })
@@ -105,22 +95,9 @@ test.each([
   [z.coerce.date(), text],
   [z.string().transform((given) => new Date(given)), text],
 ])("a topic's schema gets a date in the form that it accepts (%#)", async (schema, given) => {
-  const topic = (await opened(safe)).topics.open<unknown>('a', { schema })
+  const topic = (await opened()).topics.open<unknown>('a', { schema })
   await topic.publish(given)
   expect(await firstData(topic.read())).toEqual(value.at)
-})
-
-test('a process without the setting can compare a kept date, and writes it back', async () => {
-  const older = await opened({})
-  await using newer = new Althing(older.raw, older.world, safe)
-  await newer.store.put('a', value)
-  const read = (await older.store.get<object>('a'))?.value
-  await older.store
-    .transaction()
-    .if('a', 'value', '=', read)
-    .thenPut('a', { ...read, own: new Date(1) })
-    .commit()
-  expect((await newer.store.get('a'))?.value).toEqual({ ...value, own: text })
 })
 
 test('the stored form never changes, and marks nothing in the JSON of outsiders', () => {
@@ -135,7 +112,7 @@ test('the stored form never changes, and marks nothing in the JSON of outsiders'
 
 async function folderWithDates(): Promise<string> {
   const url = `file:${scratchFolder('dates')}`
-  await using althing = await open(url, safe)
+  await using althing = await open(url)
   for (const name of ['store', 'cache', 'topic', 'atomic']) await trips[name]?.(althing, value)
   await althing.queues.open('a').add(value)
   return url
@@ -144,17 +121,4 @@ async function folderWithDates(): Promise<string> {
 test('--json prints a kept date as text', async () => {
   const { out } = await runCommand(['caches', 'get', 'a', 'a', '--json', '--url', await folderWithDates()])
   expect(JSON.parse(out).value).toEqual(asText)
-})
-
-test('0.4 reads kept dates as text', { tags: 'long' }, async () => {
-  const release = await cachedRelease('5f4eb5b7')
-  if ('missing' in release) throw new Error(release.missing)
-  await using old: Althing = await (await import(pathToFileURL(release.entry).href)).open(
-    await folderWithDates(),
-  )
-  expect((await old.store.get('a'))?.value).toEqual(asText)
-  expect(await old.caches.open('a').get('a')).toEqual(asText)
-  expect(await old.atomics.value('a').get()).toEqual(asText)
-  expect(await firstData(old.topics.open('a').read())).toEqual(asText)
-  expect((await old.queues.open('a').receive())?.data).toEqual(asText)
 })

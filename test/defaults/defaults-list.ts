@@ -16,14 +16,6 @@ export class DefaultsList {
     values.set(text, (values.get(text) ?? new Set<string>()).add(area))
   }
 
-  /** An option that has both names has one default. */
-  alias(ending: string, originalEnding: string): void {
-    for (const [name, own] of this.#found) {
-      const values = name.endsWith(ending) && this.#found.get(name.slice(0, -ending.length) + originalEnding)
-      if (values && own.size === 0) this.#found.set(name, values)
-    }
-  }
-
   /** An option with several defaults gets a line for each, which says where it applies. */
   lines(): string[] {
     return [...this.#found]

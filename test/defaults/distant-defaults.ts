@@ -62,12 +62,6 @@ export const distantDefaults: Readonly<Record<string, readonly string[]>> = {
   'actor-listing limit': ['ActorPeekIdsOptions.limit'],
 }
 
-/** The same for `compatibility: '0.5'` alone, where a stored mark chooses the value. */
-export const distantSafeDefaults: typeof distantDefaults = {
-  'core patientRetries.attempts': ['QueueOptions.attempts'],
-  'actor-kind keepsKeys': ['ActorCallOptions.keepKey'],
-}
-
 export const notFound = 'not found'
 
 /** What this node gives to a variable or field, with its name. A call such as `portFor('--port', given, 7400)` is named after its flag. */

@@ -72,7 +72,7 @@ function figureOf(text = 'unlimited'): number {
 
 function inCode(source: string | number | undefined): number | undefined {
   if (typeof source !== 'string') return source
-  const line = pinned.find(([name]) => name === `0.5: ${source}`) ?? pinned.find(([name]) => name === source)
+  const line = pinned.find(([name]) => name === source)
   return line && figureOf(line[1])
 }
 

@@ -2,13 +2,12 @@
 import { basename } from 'node:path'
 import type { Command } from 'commander'
 import ts from 'typescript-5'
-import type { Compatibility } from '../../src/core/contracts/world.ts'
 import { DefaultsList } from './defaults-list.ts'
-import { distantDefaults, distantSafeDefaults, namedValue, notFound } from './distant-defaults.ts'
+import { distantDefaults, namedValue, notFound } from './distant-defaults.ts'
 import { fallbacksAt } from './fallbacks.ts'
 import { flagKey, Origins } from './origins.ts'
 import { PublicOptions } from './public-options.ts'
-import { lastName, ValueFlow } from './value-flow.ts'
+import { ValueFlow } from './value-flow.ts'
 import { unknown, valueText } from './value-text.ts'
 
 /** These only pass an absence on. */
@@ -27,7 +26,7 @@ const kinds = new Set([
   ts.SyntaxKind.VariableDeclaration,
 ])
 
-/** Sorted lines of `option = default`, then those that `compatibility: '0.5'` changes. `entries` are the files whose exports are public. */
+/** Sorted lines of `option = default`. `entries` are the files whose exports are public. */
 export function readDefaults(program: ts.Program, entries: readonly string[], command: Command): string[] {
   const checker = program.getTypeChecker()
   const sources = program.getSourceFiles().filter((file) => !file.isDeclarationFile)
@@ -44,37 +43,21 @@ export function readDefaults(program: ts.Program, entries: readonly string[], co
   for (const file of sources) if (!file.fileName.includes('/sim/')) collect(file)
   const flow = new ValueFlow(checker, nodes)
   const fallbacks = nodes.flatMap((node) => fallbacksAt(checker, node).map((each) => ({ ...each, node })))
-  const linesWith = (compatibility?: Compatibility): string[] => {
-    flow.compatibility = compatibility
-    const list = new DefaultsList()
-    for (const name of options.names.values()) list.declare(name)
-    for (const [name, node] of options.tables) list.add(name, valueText(flow, { node, path: [] }), '')
-    const origins = new Origins(checker, flow, options, addFlags(list, command, command.name()))
-    for (const { given, otherwise, node } of fallbacks) {
-      const text = typeof otherwise === 'boolean' ? String(otherwise) : valueText(flow, otherwise)
-      if (!empty.has(text)) for (const name of origins.of(given)) list.add(name, text, areaOf(node))
-    }
-    addDistantDefaults(list, flow, nodes)
-    addAliases(list, flow, nodes)
-    return list.lines()
+  const list = new DefaultsList()
+  for (const name of options.names.values()) list.declare(name)
+  for (const [name, node] of options.tables) list.add(name, valueText(flow, { node, path: [] }), '')
+  const origins = new Origins(checker, flow, options, addFlags(list, command, command.name()))
+  for (const { given, otherwise, node } of fallbacks) {
+    const text = typeof otherwise === 'boolean' ? String(otherwise) : valueText(flow, otherwise)
+    if (!empty.has(text)) for (const name of origins.of(given)) list.add(name, text, areaOf(node))
   }
-  const unset = new Set(linesWith())
-  const withoutArea = (line: string) => line.replace(/ in [\w, .-]+$/, '')
-  const known = new Set([...unset].map(withoutArea))
-  return [
-    ...unset,
-    ...linesWith('0.5')
-      .map(withoutArea)
-      .flatMap((line) => (known.has(line) ? [] : `0.5: ${line}`)),
-  ]
+  addDistantDefaults(list, flow, nodes)
+  return list.lines()
 }
 
 function addDistantDefaults(list: DefaultsList, flow: ValueFlow, nodes: readonly ts.Node[]): void {
   const named = nodes.flatMap((node) => namedValue(node) ?? [])
-  for (const [place, options] of Object.entries({
-    ...distantDefaults,
-    ...(flow.compatibility && distantSafeDefaults),
-  })) {
+  for (const [place, options] of Object.entries(distantDefaults)) {
     const [area = '', holder, ...path] = place.split(/[ .]/)
     const texts = named
       .filter(
@@ -85,15 +68,6 @@ function addDistantDefaults(list: DefaultsList, flow: ValueFlow, nodes: readonly
       .filter((text) => !empty.has(text))
     for (const name of options)
       for (const text of texts.length > 0 ? texts : [notFound]) list.add(name, text, area)
-  }
-}
-
-function addAliases(list: DefaultsList, flow: ValueFlow, nodes: readonly ts.Node[]): void {
-  for (const node of nodes) {
-    if (!ts.isCallExpression(node) || lastName(node.expression) !== 'resolveAliases') continue
-    const table = valueText(flow, { node: node.arguments[1] as ts.Node, path: [] })
-    for (const [, alias, original] of table.matchAll(/(\w+): "(\w+)"/g))
-      list.alias(`.${alias}`, `.${original}`)
   }
 }
 

@@ -1,7 +1,4 @@
 import ts from 'typescript-5'
-import { behaviourOf } from '../../src/core/contracts/compatibility.ts'
-import type { Difference } from '../../src/core/contracts/differences.ts'
-import type { Compatibility } from '../../src/core/contracts/world.ts'
 
 /** The field at `path` of an expression or a variable. */
 export interface Value {
@@ -12,14 +9,11 @@ export interface Value {
 /** These return the fields of their arguments, later ones first. */
 const passesOn: Readonly<Record<string, readonly number[]>> = {
   withDefaults: [1, 0],
-  resolveAliases: [0],
-  callOptions: [1],
+  callOptions: [0],
 }
 
 /** Follows a value back through variables, fields, spreads and calls, without running anything. */
 export class ValueFlow {
-  /** The setting under which the code is read. */
-  compatibility: Compatibility | undefined
   readonly #checker: ts.TypeChecker
   /** Calls and assignments, by the name of their target. */
   readonly #uses = new Map<string, (ts.CallExpression | ts.NewExpression | ts.BinaryExpression)[]>()
@@ -40,11 +34,6 @@ export class ValueFlow {
       nodes.flatMap((each) => (each ? [{ node: each, path }] : []))
     if (isWrapper(node)) return at(node.expression)
     if (ts.isIdentifier(node)) return at(this.declarationOf(node))
-    // A run's rules are made once for each setting.
-    if (ts.isPropertyAccessExpression(node) && lastName(node.expression) === 'rules') {
-      const [rule] = this.#checker.getSymbolAtLocation(node)?.declarations ?? []
-      if (rule !== undefined && ts.isPropertyAssignment(rule)) return at(rule.initializer)
-    }
     if (ts.isPropertyAccessExpression(node))
       return node.expression.kind === ts.SyntaxKind.ThisKeyword
         ? at(this.declarationOf(node))
@@ -65,37 +54,13 @@ export class ValueFlow {
     if (ts.isCallExpression(node) && lastName(node.expression) === 'freeze') return at(node.arguments[0])
     if (path.length === 0) return at(absentWith(node))
     if (ts.isObjectLiteralExpression(node)) return fieldSources(node, path)
-    if (ts.isConditionalExpression(node)) return at(...this.branchesOf(node))
+    if (ts.isConditionalExpression(node)) return at(node.whenTrue, node.whenFalse)
     if (isOperation(node, '??', '||', '&&')) return at(node.left, node.right)
     if (!ts.isCallExpression(node)) return []
     const name = lastName(node.expression) ?? ''
     return Object.hasOwn(passesOn, name)
       ? at(...(passesOn[name] ?? []).map((index) => node.arguments[index]))
       : []
-  }
-
-  /** Both, unless the setting decides between them. */
-  branchesOf({ condition, whenTrue, whenFalse }: ts.ConditionalExpression): ts.Node[] {
-    const holds = this.bySetting(condition)
-    return holds === undefined ? [whenTrue, whenFalse] : [holds ? whenTrue : whenFalse]
-  }
-
-  /** The value of a condition that the setting decides. In `a && b`, a side that it does not decide counts as true. */
-  bySetting(node: ts.Node, depth = 0): boolean | undefined {
-    const of = (part?: ts.Node) => (part && depth < 8 ? this.bySetting(part, depth + 1) : undefined)
-    if (ts.isCallExpression(node)) {
-      const row = node.arguments[1]
-      if (lastName(node.expression) !== 'keeps' || !row || !ts.isStringLiteral(row)) return undefined
-      return behaviourOf(this.compatibility)[row.text as Difference]
-    }
-    if (ts.isPrefixUnaryExpression(node)) {
-      const operand = of(node.operand)
-      return operand === undefined ? undefined : !operand
-    }
-    if (isOperation(node, '&&')) return of(node.left) === false ? false : (of(node.right) ?? of(node.left))
-    if (ts.isParameter(node)) return undefined
-    const [source, other] = this.sources({ node, path: [] })
-    return other === undefined && source?.path.length === 0 ? of(source.node) : undefined
   }
 
   declarationOf(node: ts.Node): ts.Declaration | undefined {

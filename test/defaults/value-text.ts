@@ -28,10 +28,6 @@ export function valueText(flow: ValueFlow, value: Value, depth = 0): string {
         .sort()
         .join(' or ') || unknown
     )
-  const holds = flow.bySetting(node)
-  if (holds !== undefined) return String(holds)
-  const [branch, other] = ts.isConditionalExpression(node) ? flow.branchesOf(node) : []
-  if (branch !== undefined && other === undefined) return valueText(flow, { node: branch, path }, depth + 1)
   return expressionText(node, (part) => valueText(flow, { node: part, path }, depth + 1))
 }
 

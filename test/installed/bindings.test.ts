@@ -12,7 +12,7 @@ const names = [
 ]
 const program = (load: string) => `process.env.OPENAI_AGENTS_DISABLE_TRACING = '1'
 Promise.all(${JSON.stringify(names)}.map((name) => ${load}(name))).then(async ([ours, langgraph, agents, sdk, { open }]) => {
-  const althing = await open('memory:', { compatibility: '0.7' })
+  const althing = await open('memory:')
   const model = { getResponse: async () => ({ usage: new sdk.Usage(), output: [{ type: 'message', role: 'assistant', status: 'completed', content: [{ type: 'output_text', text: 'hi' }] }] }) }
   const turns = althing.workflows.open('turn', async (workflow) => (await agents.durable(workflow).run(new sdk.Agent({ name: 'a', model }), '?')) instanceof sdk.RunResult)
   console.log(new ours.AlthingSaver(althing) instanceof langgraph.BaseCheckpointSaver, await turns.run(null))

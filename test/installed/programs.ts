@@ -41,7 +41,7 @@ export function addPackages(folder: string, names: readonly string[]): void {
 /** Takes a lock on the store of its argument. With a second argument, it holds the lock for three lifetimes of the lease: `waiting`, or `busy` in a loop. */
 export const lockProgram = `import { open } from 'althing'
 async function main([url, how]) {
-  const althing = await open(url, { compatibility: '0.4' })
+  const althing = await open(url)
   const name = 'report-' + process.pid
   const lock = await althing.locks.acquire(name, { ttl: '4s' })
   if (how === 'busy') Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 8_000)

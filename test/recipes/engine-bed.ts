@@ -6,7 +6,7 @@ import { MortalWorld } from './mortal-world.ts'
 import type { Link, Place } from './place.ts'
 import { SlowTime } from './slow-time.ts'
 import { slack } from '../engines/slack.ts'
-import { compatibility, opened } from './app.ts'
+import { opened } from './app.ts'
 
 /** Real servers and real connections are late by so much, whatever the engine. */
 const latenessMs = 5_000
@@ -32,7 +32,7 @@ export class EngineBed implements Bed {
   #fail: (error: unknown) => void = () => undefined
 
   constructor(world: World, place: Place, accept: readonly Guarantee[]) {
-    this.#world = { ...world, compatibility }
+    this.#world = world
     this.#time = new SlowTime(world, slack)
     this.#place = place
     this.#accept = accept

@@ -80,24 +80,6 @@ test.each(Object.entries(callbacks))("%s never runs in another caller's context"
   await fc.assert(property, { numRuns: 3, endOnFailure: true })
 })
 
-const handlers = Object.entries(callbacks).filter(([, { keeps }]) => keeps === undefined)
-
-test.each(handlers)(
-  "with compatibility 0.1, %s has its registrar's values, but not its deadline",
-  async (name, callback) => {
-    const althing = await openWith(() => ({ compatibility: '0.1' }))
-    const seen: unknown[] = []
-    const trigger = await as('starter', () =>
-      callback.start(althing, 'orders', () => void seen.push(whoseContext())),
-    )
-    await as('caller', () => trigger('caller'))
-    // These two are registered by their trigger.
-    const registrar = ['a cron run', 'a health check'].includes(name) ? 'caller' : 'starter'
-    await waitFor(() => expect(seen).not.toEqual([]))
-    expect(seen[0]).toEqual({ user: registrar })
-  },
-)
-
 test('detached work leaves nothing behind for the next', () => {
   detached(() => user.enterWith('ines'))
   expect(detached(() => user.getStore())).toBeUndefined()

@@ -1,4 +1,4 @@
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { Althing } from '../../src/blocks/althing.ts'
 import { createDeferred } from '../../src/core/base/deferred.ts'
 import { simulate, sleep } from '../../src/core/block/test-bed.test-support.ts'
@@ -81,31 +81,20 @@ const ways: Record<string, (althing: Althing, got: (value: unknown) => void) => 
   "an actor's job": async (...given) => (await actor(...given)).call('ada', 'job'),
 }
 
-describe.each([true, false])('with keepDates: %s', (keepDates) => {
-  test.each(Object.entries(ways))('%s', (_, way) =>
-    simulate(async ({ store, world }) => {
-      const got = createDeferred<unknown>()
-      await way(new Althing(store, world, { keepDates }), got.resolve)
-      expect(await got.promise).toEqual(keepDates ? row() : { ...row(), at: [text] })
-    }),
-  )
+test("an actor's state and collections keep dates", () =>
+  simulate(async ({ store, world }) => {
+    const rows = await actor(new Althing(store, world), () => {})
+    await rows.call('ada', 'store')
+    await sleep(world, 5_000)
+    expect(await rows.call('ada', 'load')).toEqual([row(), row(), row()])
+  }))
 
-  test("an actor's state and collections", () =>
-    simulate(async ({ store, world }) => {
-      const rows = await actor(new Althing(store, world, { keepDates }), () => {})
-      if (!keepDates) return await expect(rows.call('ada', 'store')).rejects.toThrow('keepDates')
-      await rows.call('ada', 'store')
-      await sleep(world, 5_000)
-      expect(await rows.call('ada', 'load')).toEqual([row(), row(), row()])
-    }))
-})
-
-test.each(Object.entries(ways))('with the defaults of 0.5, %s keeps buffers too', (_, way) =>
+test.each(Object.entries(ways))('%s keeps dates and buffers', (_, way) =>
   simulate(async ({ store, world }) => {
     bytes = [Buffer.from('é'), Buffer.alloc(0)]
     onTestFinished(() => void (bytes = []))
     const got = createDeferred<unknown>()
-    await way(new Althing(store, world, { compatibility: '0.5' }), got.resolve)
+    await way(new Althing(store, world), got.resolve)
     expect(await got.promise).toEqual(row())
   }),
 )

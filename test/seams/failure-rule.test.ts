@@ -7,7 +7,6 @@ import { failureIn, Relay } from '../../src/blocks/transactions/sql/relay.ts'
 import type { SqlDatabase } from '../../src/blocks/workflows/sql/sql-database.ts'
 import { SqlTable } from '../../src/blocks/workflows/sql/sql-table.ts'
 import { simulate, sleep } from '../../src/core/block/test-bed.test-support.ts'
-import type { Compatibility } from '../../src/core/contracts/world.ts'
 import { judgeFailure } from '../../src/core/retries/judge-failure.ts'
 import { reject, retryAfter, wishOf } from '../../src/core/retries/retry-errors.ts'
 import { storedError } from '../../src/core/retries/stored-error.ts'
@@ -24,7 +23,6 @@ import {
 let failures: ClientFailure[]
 beforeAll(async () => void (failures = await collectFailures()), 120_000)
 
-const newest = { compatibility: '0.6' } as const
 const retries = { attempts: 2, backoff: { first: '1s', max: '1s' } } as const
 const minute = 60_000
 const failureOf = (client: string, trouble: Trouble) =>
@@ -118,10 +116,10 @@ const blocks: Record<string, Block> = {
 }
 
 /** Runs one piece of work for each failure, which meets it in every attempt. */
-function observe(block: string, given: readonly ClientFailure[], compatibility: Compatibility) {
+function observe(block: string, given: readonly ClientFailure[]) {
   return simulate(async ({ store, world }) => {
     const times = given.map((): number[] => [])
-    const start = await (blocks[block] as Block)(new Althing(store, world, { compatibility }), (id) => {
+    const start = await (blocks[block] as Block)(new Althing(store, world), (id) => {
       const index = Number.parseInt(id, 10)
       times[index]?.push(world.clock.monotonicMs())
       return replay(given[index] as ClientFailure)
@@ -155,35 +153,15 @@ function expectedOf(block: string, { trouble, isThrown, value }: ClientFailure):
 }
 
 test.each(Object.keys(blocks))("a %s follows the rule for every client's failures", async (block) => {
-  const seen = await observe(block, failures, '0.6')
+  const seen = await observe(block, failures)
   expect(seen).toHaveLength(96)
   for (const [index, failure] of failures.entries())
     expect.soft(seen[index], `${failure.client}, ${failure.trouble}`).toEqual(expectedOf(block, failure))
 })
 
-test.each([
-  ['job', [2, 1, 2]],
-  ['step', [2, 1, 2]],
-  ['tell', [2, 1, 1]],
-  ['task', [2, 1, 1]],
-  ['policy', [1, 1, 2, 1]],
-  ['relay', [2, 1, 'many', 'many']],
-])('under 0.5, a %s keeps its older rule, but loses no message', async (block, calls) => {
-  const given = [
-    failureOf('stripe', 400),
-    failureOf('fetch', 409),
-    failureOf('fetch', 503),
-    failureOf('undici', 503),
-  ]
-  // The other blocks would have to store undici's response as a result.
-  const seen = await observe(block, given.slice(0, calls.length), '0.5')
-  expect(seen.map((each) => each.calls)).toEqual(calls)
-  expect(seen[0]?.cause).toEqual(block === 'step' ? expect.objectContaining({ name: 'Error' }) : undefined)
-})
-
 test("an actor's error gets the same verdict in another process", () => {
   for (const { client, trouble, value } of failures.filter(({ isThrown }) => isThrown)) {
-    const copy = errorOfWire(JSON.parse(errorJson(newest, value)))
+    const copy = errorOfWire(JSON.parse(errorJson(value)))
     expect(judgeFailure(copy), `${client}, ${trouble}`).toEqual(judgeFailure(value))
     expect(copy.name).toBe(storedError(value)['name'])
   }

@@ -173,7 +173,7 @@ test('testWorkflow and replayWorkflow work under fake timers, and keep dates', a
       await replayWorkflow(trial, history)
       await replayWorkflow(trial, JSON.parse(JSON.stringify(history)))
     },
-    { keepDates: true, crashes: true },
+    { crashes: true },
   )
   expect(warn).not.toHaveBeenCalled()
 })

@@ -17,26 +17,22 @@ async function uploadOf(size: number, fileSize: number) {
 }
 
 test.each([
-  ['0.5', 20, 10, 'too-large'],
-  ['0.5', 2_000_000, 1_000_000, 'too-large'],
-  ['0.5', 5, 10, 5],
-  ['0.4', 20, 10, 10],
-] as const)(
-  'with %s, an upload of %i bytes under a limit of %i gives %s',
-  async (compatibility, size, limit, end) => {
-    await using althing = await open('memory:', { compatibility })
-    const blobs = await openBlobs('memory:', { compatibility })
-    onTestFinished(() => blobs.close())
-    const [file, blob] = await Promise.all([uploadOf(size, limit), uploadOf(size, limit)])
-    const writes = await Promise.allSettled([althing.files.write('/a', file), blobs.put('a', blob)])
-    expect(writes.map((each) => ('reason' in each ? each.reason.code : each.value.size))).toEqual([end, end])
-    const stored = [...(await althing.files.list('/')).entries, ...(await blobs.list()).blobs]
-    expect(stored).toHaveLength(end === 'too-large' ? 0 : 2)
-  },
-)
+  [20, 10, 'too-large'],
+  [2_000_000, 1_000_000, 'too-large'],
+  [5, 10, 5],
+] as const)('an upload of %i bytes under a limit of %i gives %s', async (size, limit, end) => {
+  await using althing = await open('memory:')
+  const blobs = await openBlobs('memory:')
+  onTestFinished(() => blobs.close())
+  const [file, blob] = await Promise.all([uploadOf(size, limit), uploadOf(size, limit)])
+  const writes = await Promise.allSettled([althing.files.write('/a', file), blobs.put('a', blob)])
+  expect(writes.map((each) => ('reason' in each ? each.reason.code : each.value.size))).toEqual([end, end])
+  const stored = [...(await althing.files.list('/')).entries, ...(await blobs.list()).blobs]
+  expect(stored).toHaveLength(end === 'too-large' ? 0 : 2)
+})
 
 test("a file's bytes pass through a step, a job and a cache", async () => {
-  await using althing = await open('memory:', { compatibility: '0.5' })
+  await using althing = await open('memory:')
   await althing.files.write('/a', 'PDF')
   const read = () => althing.files.read('/a')
   const queue = althing.queues.open<Uint8Array, Uint8Array>('copy')
@@ -50,19 +46,15 @@ test("a file's bytes pass through a step, a job and a cache", async () => {
 })
 
 test.each([
-  ['0.5', undefined, 'written'],
-  ['0.5', false, 'not-found'],
-  ['0.4', undefined, 'not-found'],
-] as const)(
-  'with %s and parents: %s, a file in a new directory is %s',
-  async (compatibility, parents, end) => {
-    await using althing = await open('memory:', { compatibility })
-    const { files } = althing
-    const writes = await Promise.allSettled([
-      files.write('/a/b/c', 'x', { parents }),
-      files.append('/d/e', 'x', { parents }),
-      files.openWriter('/f/g', { parents }),
-    ])
-    expect(writes.map((each) => ('reason' in each ? each.reason.code : 'written'))).toEqual([end, end, end])
-  },
-)
+  [undefined, 'written'],
+  [false, 'not-found'],
+] as const)('with parents: %s, a file in a new directory is %s', async (parents, end) => {
+  await using althing = await open('memory:')
+  const { files } = althing
+  const writes = await Promise.allSettled([
+    files.write('/a/b/c', 'x', { parents }),
+    files.append('/d/e', 'x', { parents }),
+    files.openWriter('/f/g', { parents }),
+  ])
+  expect(writes.map((each) => ('reason' in each ? each.reason.code : 'written'))).toEqual([end, end, end])
+})

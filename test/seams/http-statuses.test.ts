@@ -7,33 +7,26 @@ const throwing = (fields: object) => () => Promise.reject(Object.assign(new Erro
 const answering = (status: number) => () => new Response(null, { status })
 
 test.each([
-  ['an error with statusCode 402', throwing({ statusCode: 402 }), [2, 0]],
-  ['an error with status 404', throwing({ status: 404 }), [2, 0]],
-  ['an error with a 400 response', throwing({ status: 'BAD', response: { status: 400 } }), [2, 0]],
-  ['an error with status 408', throwing({ status: 408 }), [2, 2]],
-  ['an error with status 429', throwing({ status: 429 }), [2, 2]],
-  ['an error with status 500', throwing({ status: 500 }), [2, 2]],
-  ['a 503 response', answering(503), [0, 2]],
-  ['a 404 response', answering(404), [0, 0]],
-  ['data with a status', () => ({ status: 503 }), [0, 0]],
-])('a policy judges %s, without and with the defaults of 0.5', async (_, work, expected) => {
-  const failures = []
-  for (const compatibility of ['0.4', '0.5'] as const) {
-    await using althing = await open('memory:', { compatibility })
-    const policy = althing.resilience.policy('pay', { attempts: 2, backoff: { first: 1, max: 1 } })
-    await policy.run<unknown>(work).catch(() => {})
-    failures.push(policy.view.failures)
-  }
-  expect(failures).toEqual(expected)
+  ['an error with statusCode 402', throwing({ statusCode: 402 }), 0],
+  ['an error with status 404', throwing({ status: 404 }), 0],
+  ['an error with a 400 response', throwing({ status: 'BAD', response: { status: 400 } }), 0],
+  ['an error with status 408', throwing({ status: 408 }), 2],
+  ['an error with status 429', throwing({ status: 429 }), 2],
+  ['an error with status 500', throwing({ status: 500 }), 2],
+  ['a 503 response', answering(503), 2],
+  ['a 404 response', answering(404), 0],
+  ['data with a status', () => ({ status: 503 }), 0],
+])('a policy judges %s', async (_, work, failures) => {
+  await using althing = await open('memory:')
+  const policy = althing.resilience.policy('pay', { attempts: 2, backoff: { first: 1, max: 1 } })
+  await policy.run<unknown>(work).catch(() => {})
+  expect(policy.view.failures).toBe(failures)
 })
 
-test.each([
-  ['0.4', {}],
-  ['0.5', { ok: true, status: 201 }],
-] as const)("with compatibility %s, a step's response becomes %o", async (compatibility, expected) => {
-  await using althing = await open('memory:', { compatibility })
+test("a step's response keeps its status", async () => {
+  await using althing = await open('memory:')
   const order = althing.workflows.open('order', (workflow) => workflow.step('charge', answering(201)))
-  expect(await order.run(undefined)).toEqual(expected)
+  expect(await order.run(undefined)).toEqual({ ok: true, status: 201 })
 })
 
 const retries = { attempts: 2, backoff: { first: 1, max: 1 } }
@@ -53,23 +46,19 @@ const runners: Record<string, (althing: Althing, run: () => Response) => Promise
 
 describe.each(Object.entries(runners))('a %s', (_, runner) => {
   test.each([
-    ['0.4', 503, 1],
-    ['0.5', 503, 2],
-    ['0.5', 429, 2],
-    ['0.5', 302, 1],
-  ] as const)(
-    'with compatibility %s and a first status %i makes %i calls',
-    async (compatibility, status, calls) => {
-      await using althing = await open('memory:', { compatibility, logger: { log() {} } })
-      const run = vi.fn(answering(200)).mockImplementationOnce(() => new Response('sorry', { status }))
-      await runner(althing, run)
-      expect(run).toHaveBeenCalledTimes(calls)
-    },
-  )
+    [503, 2],
+    [429, 2],
+    [302, 1],
+  ] as const)('with a first status %i makes %i calls', async (status, calls) => {
+    await using althing = await open('memory:', { logger: { log() {} } })
+    const run = vi.fn(answering(200)).mockImplementationOnce(() => new Response('sorry', { status }))
+    await runner(althing, run)
+    expect(run).toHaveBeenCalledTimes(calls)
+  })
 })
 
 test.each(['job', 'step'])('a %s that returns a 402 fails at once', async (name) => {
-  await using althing = await open('memory:', { compatibility: '0.5', logger: { log() {} } })
+  await using althing = await open('memory:', { logger: { log() {} } })
   const run = vi.fn(answering(402))
   await expect(runners[name]?.(althing, run)).rejects.toThrow('status 402')
   expect(run).toHaveBeenCalledOnce()
@@ -79,14 +68,11 @@ test.each([
   ['that failed has nothing to undo', 503, 'rolled back'],
   ['that succeeded is parked', 200, 'it is parked'],
 ])('if its refund answers 404, a charge %s', (_, status, outcome) =>
-  testWorkflow(
-    async ({ althing }) => {
-      const order = althing.workflows.open('order', async (workflow) => {
-        await workflow.step('charge', answering(status), { attempts: 1, compensate: answering(404) })
-        throw reject('sold out')
-      })
-      await expect(order.run(null)).rejects.toThrow(outcome)
-    },
-    { compatibility: '0.5' },
-  ),
+  testWorkflow(async ({ althing }) => {
+    const order = althing.workflows.open('order', async (workflow) => {
+      await workflow.step('charge', answering(status), { attempts: 1, compensate: answering(404) })
+      throw reject('sold out')
+    })
+    await expect(order.run(null)).rejects.toThrow(outcome)
+  }),
 )

@@ -28,7 +28,7 @@ function openEchoes({ actors }: Althing) {
 
 test('16 MiB go from a step to a child, and back to the caller', () =>
   withBed(async ({ store, world, accept }) => {
-    const { workflows } = new Althing(store, world, { accept, compatibility: '0.6' })
+    const { workflows } = new Althing(store, world, { accept })
     const child = workflows.open('child', async (_, text: string) => text)
     const flow = workflows.open('flow', async (workflow, bytes: number) => {
       const text = await workflow.step('load', () => textOf(bytes))
@@ -44,7 +44,7 @@ test('16 MiB go from a step to a child, and back to the caller', () =>
 
 test('16 MiB go to an actor and back, and one byte more fails alike near and far', () =>
   withBed(async ({ store, world, accept }) => {
-    const client = () => openEchoes(new Althing(store, world, { accept, compatibility: '0.6' }))
+    const client = () => openEchoes(new Althing(store, world, { accept }))
     const [near, far, text] = [client(), client(), textOf(limit)]
     const host = await near.host()
     const refusal = (field: string) => ({

@@ -3,18 +3,12 @@ import { Althing, open } from '../../src/blocks/althing.ts'
 import { eventually, overriding, simulate, sleep } from '../../src/core/block/test-bed.test-support.ts'
 import { AlthingError } from '../../src/core/contracts/errors.ts'
 import type { Store } from '../../src/core/contracts/store.ts'
-import type { Compatibility } from '../../src/core/contracts/world.ts'
 import { effort } from '../levels/level.ts'
 
 /** Starts work that ends during the outage, and work that outlasts it. Returns what ran twice or was told to stop. */
-function disturbed(
-  maxOutage: number | undefined,
-  outageMs: number,
-  afterMs: number,
-  compatibility?: Compatibility,
-): Promise<string[]> {
+function disturbed(maxOutage: number | undefined, outageMs: number, afterMs: number): Promise<string[]> {
   return simulate(async ({ store, world }, bed) => {
-    const althing = new Althing(store, world, { maxOutage, compatibility })
+    const althing = new Althing(store, world, { maxOutage })
     const [started, ended, hit] = [new Set<string>(), new Set<string>(), new Set<string>()]
     const lengths = [afterMs + 1_000, afterMs + outageMs + 5_000]
     const work = async (kind: string, ms: number, signal: AbortSignal): Promise<void> => {
@@ -62,25 +56,21 @@ test.each([
   expect(await disturbed(ms, ms, afterMs)).toEqual([])
 })
 
-test('without maxOutage, the same outage repeats work', async () => {
-  expect(await disturbed(undefined, 20_000, 1_000)).toEqual(['job', 'method', 'step'])
-})
-
-test("compatibility: '0.5' outlasts 30 seconds, unless maxOutage is 0", async () => {
-  expect(await disturbed(undefined, 30_000, 21_000, '0.5')).toEqual([])
-  expect(await disturbed(0, 20_000, 1_000, '0.5')).toEqual(['job', 'method', 'step'])
+test('by default, work outlasts 30 seconds, unless maxOutage is 0', async () => {
+  expect(await disturbed(undefined, 30_000, 21_000)).toEqual([])
+  expect(await disturbed(0, 20_000, 1_000)).toEqual(['job', 'method', 'step'])
 })
 
 // The outage begins at each phase of the renewals.
 test.each(effort([3_950], [1_000, 1_950, 2_050, 3_000, 3_950, 4_050, 21_000]))(
-  "the shorter leases of compatibility: '0.7' outlast maxOutage too (after %i ms)",
+  'leases outlast maxOutage at each phase of their renewal (after %i ms)',
   async (afterMs) => {
-    expect(await disturbed(undefined, 30_000, afterMs, '0.7')).toEqual([])
-    expect(await disturbed(5_000, 5_000, afterMs, '0.7')).toEqual([])
+    expect(await disturbed(undefined, 30_000, afterMs)).toEqual([])
+    expect(await disturbed(5_000, 5_000, afterMs)).toEqual([])
   },
 )
 
-test('the job of a crashed process moves within twice maxOutage and five seconds', () =>
+test('the job of a crashed process moves within maxOutage and ten seconds', () =>
   simulate(async (app, bed) => {
     let runs = 0
     const start = async ({ store, world }: typeof app) => {
@@ -94,7 +84,7 @@ test('the job of a crashed process moves within twice maxOutage and five seconds
     await eventually(app.world, () => expect(runs).toBe(1))
     await start(app)
     first.crash()
-    await sleep(app.world, 46_000)
+    await sleep(app.world, 31_000)
     expect(runs).toBe(2)
   }))
 

@@ -66,15 +66,10 @@ describe.each(Object.entries(kinds))('a failing %s', (kind, start) => {
   const row = manual.find((line) => line.startsWith(`| [${kind}]`)) ?? ''
   const [attempts, first = '', max = '', jitter] = row.split(' | ').slice(2)
 
-  const expectDelays = (
-    options: Options,
-    delaysMs: number[],
-    errorOf = (_run: number) => new Error('no'),
-    compatibility?: '0.5' | '0.7',
-  ) =>
+  const expectDelays = (options: Options, delaysMs: number[], errorOf = (_run: number) => new Error('no')) =>
     simulate(async ({ store, world }) => {
       const times: number[] = []
-      await start(new Althing(store, world, { compatibility }), options, () => {
+      await start(new Althing(store, world), options, () => {
         throw errorOf(times.push(world.clock.monotonicMs()))
       })
       await sleep(
@@ -93,7 +88,7 @@ describe.each(Object.entries(kinds))('a failing %s', (kind, start) => {
     test('has the defaults of the manual', () => {
       const delayMs = (_: unknown, i: number) =>
         Math.min(durationArgument('max', max), durationArgument('first', first) * 2 ** i)
-      return expectDelays({}, Array.from({ length: Number(attempts) - 1 }, delayMs), undefined, '0.5')
+      return expectDelays({}, Array.from({ length: Number(attempts) - 1 }, delayMs))
     })
 
   if (kind === 'step') {
@@ -101,14 +96,9 @@ describe.each(Object.entries(kinds))('a failing %s', (kind, start) => {
       Array.from({ length: count }, (_, i) => Math.min(maxMs, durationArgument('first', first) * 2 ** i))
     test('has no limit, and the pauses of the manual', () => {
       const errorOf = (run: number) => (run <= 10 ? new Error('no') : reject('enough'))
-      return expectDelays({}, delaysMs(10, durationArgument('max', max.split(',')[0] ?? '')), errorOf, '0.7')
+      return expectDelays({}, delaysMs(10, durationArgument('max', max.split(',')[0] ?? '')), errorOf)
     })
-    test('has ten attempts under 0.5', () => expectDelays({}, delaysMs(9, Infinity), undefined, '0.5'))
   }
-
-  const olderDelaysMs = { job: [1_000, 2_000], step: [200, 400] }[kind]
-  if (olderDelaysMs !== undefined)
-    test('has three attempts without the setting', () => expectDelays({}, olderDelaysMs))
 
   test('follows attempts and backoff', () =>
     expectDelays({ attempts: 4, backoff: { first: '4s', max: '7s' } }, [4_000, 7_000, 7_000]))
@@ -116,11 +106,5 @@ describe.each(Object.entries(kinds))('a failing %s', (kind, start) => {
   test('ends at reject', () => expectDelays({ attempts: 4 }, [], () => reject('never')))
 
   test('follows retryAfter', () =>
-    expectDelays({ attempts: 2, ...(kind === 'task' && { backoff: {} }) }, [6_000, 6_000], (run) =>
-      retryAfter('6s', 'busy', { counts: run > 1 }),
-    ))
-
-  if (kind === 'task')
-    test('ignores retryAfter without a backoff, as in 0.3', () =>
-      expectDelays({}, [250, 500], () => retryAfter('6s', 'busy', { counts: false })))
+    expectDelays({ attempts: 2 }, [6_000, 6_000], (run) => retryAfter('6s', 'busy', { counts: run > 1 })))
 })

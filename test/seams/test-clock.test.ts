@@ -4,7 +4,7 @@ import { testWorkflow, type WorkflowTest } from '../../src/testing/workflows/ind
 import { clockCases, clockStart, runClockCase } from './clock-cases.ts'
 
 const hour = 3_600_000
-const inTest = (body: (context: WorkflowTest) => unknown) => testWorkflow(body, { compatibility: '0.5' })
+const inTest = (body: (context: WorkflowTest) => unknown) => testWorkflow(body)
 /** These call the global `setTimeout`, or keep a handler running while the time passes. */
 const needsFakeTimers = /a timeout$|^elections|^bus|^config/
 

@@ -37,7 +37,7 @@ test.each(Object.entries(callbacks))('an error in %s keeps its stack and subject
 
 test('a failed attempt is a warning, a dead job an error, and a job that is put off neither', async () => {
   const { althing, lines } = await openLogged()
-  const queue = althing.queues.open('mails', { attempts: 2, backoff: { first: 1, most: 1 } })
+  const queue = althing.queues.open('mails', { attempts: 2, backoff: { first: 1, max: 1 } })
   let runs = 0
   queue.process(() => (runs++ === 0 ? Promise.reject(retryAfter(0, 'later', { counts: false })) : buggy()))
   await expect((await queue.add(1, { id: 'm1' })).result()).rejects.toThrow('no order')

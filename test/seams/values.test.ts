@@ -285,7 +285,7 @@ const shown = (value: unknown): string => inspect(value, { depth: null })
 
 function check(way: Way, kinds: readonly fc.Arbitrary<unknown>[]): Promise<void> {
   return simulate(async ({ store, world }) => {
-    const client = () => new Althing(store, world, { compatibility: '0.6' })
+    const client = () => new Althing(store, world)
     let [value, arrived, count] = [undefined as unknown, createDeferred<unknown>(), 0]
     const trip = await way({
       near: client(),

@@ -2,9 +2,8 @@
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
 import { Queue, Worker } from '../../src/compat/bullmq/index.ts'
-import { putJson } from '../../src/core/block/key-operations.ts'
 import { messageType } from '../../src/core/messages/types/message-type.ts'
-import { Althing, open } from '../../src/index.ts'
+import { type Althing, open } from '../../src/index.ts'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
 
 type Use = (althing: Althing) => unknown
@@ -70,47 +69,16 @@ test("a cluster's options warn on another engine", async () => {
 })
 
 test.each<[string, Use]>([
-  ['data.job', ({ queues }) => queues.open('q').add({ job: date })],
-  [
-    'its result.step',
-    ({ workflows }) => workflows.open('w', (saga) => saga.step('s', () => ({ step: date }))).run(1),
-  ],
-  [
-    'input.tell',
-    ({ actors }) =>
-      actors
-        .open('a', { state: {}, methods: { run: (_, input: object) => input } })
-        .tell('a', 'run', { tell: date }),
-  ],
-  ['its answer.once', ({ transactions }) => transactions.once('o', { key: 'a' }, () => ({ once: date }))],
-  ['input.task', ({ compute }) => compute.submit('run', { task: date })],
-  ['data.bus', ({ bus }) => bus.publish('news', { bus: date })],
-  ['value.cache', ({ caches }) => caches.open('c').getOrLoad('a', () => ({ cache: date }))],
-])('a Date in %s warns', async (place, use) => {
-  expect(await warningsOf(use)).toContain(`${place} is a Date`)
-})
-
-test.each<[string, Use]>([
   [
     'a definition that producer and worker share',
     (althing) => produce(althing, 'shared', settings, settings),
   ],
   ['a worker that starts later', (althing) => produceFirst(althing, 'later', { attempts: 1 })],
   [
-    'a worker of 0.3',
-    async ({ raw, queues }) => {
-      await raw.txn({ then: [putJson('/althing/queues/old/members/a', { program: 'a' })] })
-      await queues.open('old', { attempts: 1 }).add(1)
-    },
-  ],
-  [
     'a default that only the producer spells out',
-    (althing) => produce(althing, 'spelt', { attempts: 3 }, {}),
+    (althing) => produce(althing, 'spelt', { attempts: 10 }, {}),
   ],
-  [
-    'a kept date',
-    ({ raw, world }) => new Althing(raw, world, { keepDates: true }).queues.open('q').add({ kept: date }),
-  ],
+  ['a date', ({ queues }) => queues.open('q').add({ kept: date })],
   [
     'a date that a schema restores',
     () => messageType('t', { schema: z.object({ typed: z.coerce.date() }) }).encode({ typed: date }),

@@ -6,7 +6,6 @@ import * as blocks from '../../src/blocks/list.ts'
 import { sleep, TestBed } from '../../src/core/block/test-bed.test-support.ts'
 import { SimulatedConnection } from '../../src/testing/world/simulated-connection.ts'
 import { type Workload, workloads } from './fleet-workloads.ts'
-import { newestRelease } from '../../src/core/contracts/compatibility.ts'
 
 /** The operations whose cost grows with the fleet, and why. */
 const broadcasts: Record<string, string> = {
@@ -38,7 +37,7 @@ const [lateCache, lateLimit] = ['cache: get', 'resilience: take from a shared li
 const floors = { messages: 2, bytes: 200 }
 type Unit = keyof typeof floors
 
-async function measure(name: string, workload: Workload, size: number, compatibility = newestRelease) {
+async function measure(name: string, workload: Workload, size: number) {
   const [settleMs, windowMs] = [lateCache, lateLimit].includes(name)
     ? [12_000, 2 * periodMs]
     : [1_500, periodMs]
@@ -48,11 +47,7 @@ async function measure(name: string, workload: Workload, size: number, compatibi
   let [ready, arrivals] = [0, 0]
   for (let index = 0; index < size; index++)
     simulation.process(`app-${index}`, async (world) => {
-      const althing = await open('althing://node:7400', {
-        compatibility,
-        world,
-        traces: false,
-      })
+      const althing = await open('althing://node:7400', { world, traces: false })
       const operate = await workload({ althing, index, arrived: () => void arrivals++ })
       ready++
       while (startMs === 0) await sleep(world, 1_000)
@@ -107,11 +102,4 @@ test.each(Object.entries(workloads))('%s, with few and with many processes', asy
 test('each block is counted, or has a reason not to be', () => {
   const counted = Object.keys(workloads).map((name) => name.split(':')[0])
   expect(Object.keys(blocks).filter((name) => !counted.includes(name))).toEqual(Object.keys(uncounted))
-})
-
-test("a shared limit that reads no reports, as under '0.5', has a level idle cost", async () => {
-  const workload = workloads[lateLimit] as Workload
-  const small = await measure(lateLimit, workload, 2, '0.5')
-  const large = await measure(lateLimit, workload, effort(16, 50), '0.5')
-  expect(large('bytes').idleSecond / small('bytes').idleSecond).toBeLessThan(2)
 })

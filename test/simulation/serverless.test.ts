@@ -159,7 +159,7 @@ async function play(seed: number, { hasFaults = true, hasResident = false }) {
     const { mail, orders } = define(althing, host.ledger, () => false)
     if (hasResident)
       bed.spawn('resident', async (own) => {
-        define(clientOn(own, 'althing', { compatibility: '0.7' }).althing, host.ledger, () => false)
+        define(clientOn(own, 'althing', {}).althing, host.ledger, () => false)
         await new Promise(() => {})
       })
     const ids = Array.from({ length: runCount }, (_, n) => n)

@@ -136,13 +136,10 @@ test.each([
   })
 })
 
-test.each([
-  ['an older setting', { compatibility: '0.5' }],
-  ['a longer timeout', { timeout: '30s' }],
-] as const)('with %s, calls still wait after 5 s of outage', async (_, options) => {
+test('with a longer timeout, calls still wait after 5 s of outage', async () => {
   const cluster = new GrowingCluster(1)
   await cluster.client(async (world) => {
-    const { althing } = await start(world, options)
+    const { althing } = await start(world, { timeout: '30s' })
     const nodes = [1, 2, 3].map((id) => cluster.processOf(id))
     for (const node of nodes) node.pause()
     void althing.store.put('a', 1).catch(() => {})

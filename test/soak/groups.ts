@@ -4,7 +4,6 @@ import type { Field } from './field.ts'
 import type { Fault } from './faults.ts'
 import type { Judge } from './judge.ts'
 import { Workload } from './workload.ts'
-import { setting } from './setting.ts'
 
 const groupsMax = 3
 const clientsPerGroup = 2
@@ -79,7 +78,7 @@ export class SoakGroups {
     await field.command('group', 'remove', name).catch(async (error: unknown) => {
       if (await this.#exists(field, name)) throw error
     })
-    const answer = await open(`${field.cluster.url}/${name}`, { ...setting(), world }).then(
+    const answer = await open(`${field.cluster.url}/${name}`, { world }).then(
       async (althing) => {
         const code: unknown = await althing.store.get('gone').then(
           () => 'an answer',

@@ -3,7 +3,6 @@ import { inspect, parseArgs } from 'node:util'
 import { formatReport, isPassed } from './report.ts'
 import { formatJobStorm, isSound, jobStorm } from '../processes/fire/job-storm.ts'
 import { wholeNumber } from '../../src/cli/arguments.ts'
-import { releaseOfSeed } from '../../src/testing/recipe-simulation/recipe-configuration.ts'
 import { topicStorm } from '../processes/fire/topic-storm.ts'
 import { transactionStorm } from '../processes/fire/transaction-storm.ts'
 import { killAllChildren } from '../processes/support/child.ts'
@@ -20,8 +19,7 @@ import { Soak } from './soak.ts'
 const usage = `npm run soak [-- OPTIONS]
 
   --minutes M      for so long (default 10)
-  --seed S         which faults in which order (default: drawn); when each one comes depends on the machine;
-                   a multiple of 4 also gives the clients an older compatibility setting
+  --seed S         which faults in which order (default: drawn); when each one comes depends on the machine
   --all-blocks     instead: a shop that uses every block, with nodes and instances killed; judges memory from 45 minutes on
   --hosts          instead: network faults between five secured nodes in namespaces, checked by Porcupine; needs root and Go
   --jobs N         instead: N jobs of a queue, through processes that are killed at each step of a job's life
@@ -54,9 +52,7 @@ const { values: options } = parseArgs({
   },
 })
 
-// A drawn seed is odd, and so selects the newest setting. Child processes inherit the choice.
-const seed = options.seed ?? String((Date.now() % 1_000_000) | 1)
-process.env['ALTHING_COMPATIBILITY'] ??= releaseOfSeed(Number(seed))
+const seed = options.seed ?? String(Date.now() % 1_000_000)
 const tell = (line: string): void => void process.stderr.write(`${line}\n`)
 
 function minutesFrom(text: string): number {

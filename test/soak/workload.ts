@@ -8,7 +8,6 @@ import type { Judge } from './judge.ts'
 import { Ledger } from './ledger.ts'
 import type { Tally } from './tally.ts'
 import { type Window, Windows } from './windows.ts'
-import { setting } from './setting.ts'
 
 export interface WorkloadOptions {
   readonly url: string
@@ -57,7 +56,7 @@ export class Workload {
   async start(): Promise<void> {
     const { url, clients } = this.#options
     const openOne = (): Promise<Althing> =>
-      open(url, { ...setting(), world, clusterId: clusterName, timeout: callTimeoutMs })
+      open(url, { world, clusterId: clusterName, timeout: callTimeoutMs })
     this.#keeper = await openOne()
     const opened = await Promise.all(Array.from({ length: clients }, openOne))
     this.#clients = opened.map((althing, i) => this.#run(althing, `${this.#options.name}${i + 1}`))

@@ -4,6 +4,7 @@ import { bySeverity, diagnose } from '../../server/diagnosis/diagnose.ts'
 import { examineServer, lacksStore } from '../../server/diagnosis/examine-server.ts'
 import { examineStore } from '../../server/diagnosis/examine-store.ts'
 import type { Store } from '../../core/contracts/store.ts'
+import { acceptedWeaknesses } from '../../core/block/accepted-weaknesses.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { withKnownAges } from '../../server/diagnosis/finding-ages.ts'
 import {
@@ -156,10 +157,7 @@ async function examineCluster(world: World, url: string, options: DoctorOptions)
       withDesk({ url, json: true }, (desk) => workFindings(withExistingHomes(desk))),
     ))
   const ofNodes = withKnownAges(diagnose(examination), await knownFindings(world, members))
-  const byBlock = examination.accepted?.length
-    ? await read('accepted guarantees', (store) => forScriptsOf04(store, world, options))
-    : []
-  const findings = bySeverity([...ofNodes, ...(byBlock ?? []), ...(ofWorkers ?? []), ...(ofWork ?? [])])
+  const findings = bySeverity([...ofNodes, ...(ofWorkers ?? []), ...(ofWork ?? [])])
   const space = leaderAmong(members)?.operations?.store
   const quotaBytes = space?.shardQuotaBytes ?? space?.quotaBytes
   if (quotaBytes === undefined) return bySeverity([...findings, ...unread])

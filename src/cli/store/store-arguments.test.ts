@@ -25,9 +25,9 @@ test('a quota is refused by name below the least', () => {
 
 describe('the bounds of the stores of a node', () => {
   test('are those given, in the units of the node', () => {
-    const given = { quota: '4GiB', keep: '10m', keepRevisions: '100', leasesMax: '7', leaseReads: '0.1' }
+    const given = { quota: '4GiB', keep: '10m', keepRevisions: '100', maxLeases: '7', leaseReads: '0.1' }
     expect(storeFrom({ ...given, snapshotEntries: '5000' })).toEqual({
-      store: { bounds: { quotaBytes: 4 * 1024 ** 3, leasesMax: 7 }, keepMs: 600_000 },
+      store: { bounds: { quotaBytes: 4 * 1024 ** 3, maxLeases: 7 }, keepMs: 600_000 },
       keepRevisions: 100,
       snapshotEntries: 5_000,
       leaseDriftMax: 0.1,
@@ -53,8 +53,4 @@ test('how full a store is, is told with what it means', () => {
 test('--linger takes 0 to 50 ms', () => {
   expect(['0ms', '50ms'].map((linger) => storeFrom({ linger }).lingerMs)).toEqual([0, 50])
   expect(() => storeFrom({ linger: '51ms' })).toThrow('--linger is "51ms", but must be from 0 to 50ms')
-})
-
-test('--max-leases is an alias of --leases-max', () => {
-  expect(storeFrom({ maxLeases: '7' })).toEqual(storeFrom({ leasesMax: '7' }))
 })

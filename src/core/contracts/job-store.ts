@@ -130,7 +130,7 @@ export interface JobStep {
   readonly unlessKeysIn?: KeyRange
   /**
    * A second range that must be empty, like `unlessKeysIn`. Only the built-in job store's own keys may lie
-   * between the two ranges, so other engines check both as one. Nodes of version 0.2.0 ignore it.
+   * between the two ranges, so other engines check both as one.
    */
   readonly orKeysIn?: KeyRange | undefined
 }
@@ -205,7 +205,7 @@ export interface ClaimReply {
   readonly isRated: boolean
   /**
    * The worker's place on the idle list, after a claim with `wantsOffers`. Absent if the engine cannot make
-   * offers now, for example because an older release writes to the queue.
+   * offers now.
    */
   readonly idle?: 'unlisted' | 'listed' | 'newest' | undefined
   /** True if the engine knows that the queue had no metadata at the claim. It saves a worker of keyed jobs a read. */

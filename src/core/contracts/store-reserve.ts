@@ -5,7 +5,7 @@
  *           0          1/4                    3/4           1
  *
  * Workers stop starting work long before its ends stop fitting, and the last part stays free for clean-up.
- * The keys of a transaction decide its share. So older clients get the reserve too, and no request needs a flag.
+ * The keys of a transaction decide its share. So no request needs a flag.
  * Each block declares its keys in its `block.ts`.
  */
 import { isAlthingError } from './errors.ts'

@@ -38,7 +38,7 @@ export function validateRange(request: RangeRequest): void {
 
 /**
  * A page goes on at its last key followed by 0x00. After a key of the greatest length that is one byte too many, which a read may have. A
- * transaction may not: members of older releases would refuse what the others apply.
+ * transaction may not.
  */
 export function withinLimit(bound: ByteString, keyBytesMax: number): ByteString {
   const isAfterLongest = typeof bound === 'string' && bound.length === keyBytesMax + 1 && bound.endsWith('\0')

@@ -153,7 +153,7 @@ export function decodeWatchBatch(wire: unknown): WatchBatch {
   }
 }
 
-/** A node of the previous version gives none; a reason of a later one is passed over. */
+/** A reason that only a later release knows is passed over. */
 function decodeReason(wire: unknown): { reason?: 'slow' | 'compacted' } {
   return wire === 'slow' || wire === 'compacted' ? { reason: wire } : {}
 }

@@ -9,8 +9,6 @@ import { failureKind } from './failure-kind.ts'
 import { judgeFailure, wishFor } from './judge-failure.ts'
 import { revivedError, storedError } from './stored-error.ts'
 
-const newest = { compatibility: '0.7' } as const
-
 function modelOf(provider: string, response: () => Response): LanguageModel {
   const options = { name: 'any', apiKey: 'key', baseURL: 'http://127.0.0.1:1', fetch: async () => response() }
   if (provider === 'anthropic') return createAnthropic(options)('claude-sonnet-4-5')
@@ -68,11 +66,10 @@ test("the delay may be in the body, or in the headers of a gateway's cause", asy
   expect(wishFor(await thrownBy(inCause))).toEqual({ minDelayMs: 7_000 })
 })
 
-test('an invalid prompt, or a 400 in a body, is final from 0.7 on', async () => {
+test('an invalid prompt, or a 400 in a body, is final', async () => {
   const invalid = await thrownBy(modelOf('other', Response.error), [])
   for (const error of [invalid, new Error('no', { cause: { error: { code: 400 } } })]) {
     expect(wishFor(error)).toEqual({ reason: 'rejected' })
-    expect(wishFor(error)).toEqual({})
   }
 })
 
@@ -103,11 +100,10 @@ test.each([
   { status: 402, type: 'authentication_error' },
 ])("a shop's refusal %j is final", (fields) => {
   const error = Object.assign(new Error('refused'), fields)
-  for (const compatibility of ['0.6', '0.7'] as const) expect(judgeFailure(error).action).toBe('fail')
+  expect(judgeFailure(error).action).toBe('fail')
 })
 
-test("a delay in the body of another service's error counts from 0.7 on", () => {
+test("a delay in the body of another service's error counts", () => {
   const error = Object.assign(new Error('busy'), { status: 503, data: { retry_after: 60 } })
-  expect(wishFor(error)).toEqual({})
   expect(wishFor(error)).toEqual({ minDelayMs: 60_000 })
 })

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { AlthingError, refusal } from '../contracts/errors.ts'
-import { judgeFailure, responseError, wasOutage } from './judge-failure.ts'
+import { judgeFailure, responseError } from './judge-failure.ts'
 
 const refused = Object.assign(new Error('no'), { code: 'ECONNREFUSED' })
 
@@ -41,13 +41,3 @@ test.each([{ status: 503 }, { statusCode: 404, headers: {}, body: '' }, 503, nul
   '%j is data, and no response',
   (result) => expect(responseError(result)).toBeUndefined(),
 )
-
-test("before 0.6, an error's name shows an outage, but that of its class does not", () => {
-  class PaymentTimeoutExpired extends Error {}
-  const errors = [
-    new PaymentTimeoutExpired(),
-    { name: 'RateLimitConfigError' },
-    { cause: { name: 'TimeoutError' } },
-  ]
-  expect(errors.map(wasOutage)).toEqual([false, false, true])
-})

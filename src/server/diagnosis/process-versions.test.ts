@@ -43,7 +43,7 @@ test('every kind of host and worker reports its version', async () => {
     ])
 })
 
-test('doctor warns of all workers but the newest', async () => {
+test('doctor warns of all workers but the newest, and fails on those that are too old', async () => {
   await using althing = await open('memory:')
   const { lease } = await althing.raw.grantLease({ ttlMs: 600_000 })
   const then = [
@@ -57,12 +57,14 @@ test('doctor warns of all workers but the newest', async () => {
   expect(workerFindings(await workerVersions(althing.raw))).toMatchObject([
     { severity: 'ok', message: 'hosts and workers with version 0.10.0: d' },
     { severity: 'warning', message: 'hosts and workers with version 0.9.0: c', isAdvisory: true },
-    { severity: 'warning', message: expect.stringMatching(/too old to say.*: a; b$/) },
+    { severity: 'problem', message: expect.stringMatching(/too old to say.*: a; b$/) },
   ])
 })
 
 test('a node that reports 0.1.0 is too old to say', () => {
   const members = [answer(1, { version }), answer(2, { version: '0.1.0' })]
   expect(nodeVersions(members).map((each) => each.version)).toEqual([version, null])
-  expect(versionFindings(members)[0]?.message).toContain(`${version} on 1; too old to say on 2`)
+  expect(versionFindings(members)).toMatchObject([
+    { severity: 'problem', message: expect.stringContaining(`${version} on 1; too old to say on 2`) },
+  ])
 })

@@ -57,7 +57,7 @@ describe('what the nodes see of each other', () => {
     expect(sightFindings(cluster(all, undefined, all))).toEqual([])
   })
 
-  test('is not looked at where no node tells of it: they are of the version before', () => {
+  test('is not looked at where no node tells of it', () => {
     expect(sightFindings([answer(1), answer(2)])).toEqual([])
   })
 })

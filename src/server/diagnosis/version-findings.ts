@@ -1,5 +1,6 @@
 import { knownVersion, shownVersion } from '../../core/base/version.ts'
-import { type Finding, ok, warning } from './finding.ts'
+import { isTooOld, upgradeStep } from '../../core/block/older-processes.ts'
+import { type Finding, ok, problem, warning } from './finding.ts'
 import type { MemberAnswer } from './member-answer.ts'
 import type { ProcessVersion } from './process-versions.ts'
 
@@ -19,10 +20,11 @@ export function versionFindings(members: readonly MemberAnswer[]): Finding[] {
     .map(([version, ids]) => `${shownVersion(version)} on ${ids.join(', ')}`)
     .join('; ')
   const message = `the nodes run different versions: ${list}`
+  if ([...versions.keys()].some((each) => isTooOld(each))) return [problem('version', message, upgradeStep)]
   return [warning('version', message, finishUpgrade)]
 }
 
-/** One finding for each version that hosts and workers run. All but the newest are warnings. */
+/** One finding for each version that hosts and workers run. All but the newest are warnings, and one that is too old is a problem. */
 export function workerFindings(workers: readonly ProcessVersion[]): Finding[] {
   const versions = [...new Set(workers.map(({ version }) => version))]
   versions.sort((a, b) => (b ?? '').localeCompare(a ?? '', 'en', { numeric: true }))
@@ -30,6 +32,7 @@ export function workerFindings(workers: readonly ProcessVersion[]): Finding[] {
     const names = processNames(workers.filter((each) => each.version === version))
     const message = `hosts and workers with ${versionPhrase(version)}: ${names}`
     const about = { subject: `workers ${shownVersion(version)}` }
+    if (isTooOld(version)) return problem('version', message, upgradeStep, about)
     return i === 0
       ? ok('version', message, about)
       : warning('version', message, finishUpgrade, { ...about, isAdvisory: true })

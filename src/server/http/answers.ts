@@ -330,9 +330,7 @@ export const memberList = z
         behind: whole.optional().describe('replication lag, in log entries'),
         replacedBy: whole.optional(),
         expiresWallMs: z.number().optional().describe('when the invitation expires'),
-        seen: memberSight
-          .optional()
-          .describe("the member's health, as seen by the leader; absent for older releases"),
+        seen: memberSight.optional().describe("the member's health, as seen by the leader"),
       }),
     ),
   })

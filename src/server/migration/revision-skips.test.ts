@@ -1,29 +1,18 @@
 import { expect, test } from 'vitest'
 import { openLocalStore } from '../../blocks/open-stores.ts'
-import {
-  get,
-  greetingAs,
-  GrowingCluster,
-  put,
-  sleep,
-} from '../../cluster/node/growing-cluster.test-support.ts'
+import { get, GrowingCluster, put, sleep } from '../../cluster/node/growing-cluster.test-support.ts'
 import { simulate } from '../../core/block/test-bed.test-support.ts'
 import { Migration } from './migration.ts'
 
 const gap = 20_000_000_000
 
-test('a cluster skips once every member can, and a member that was down follows', async () => {
-  let isOld = true
-  const cluster = new GrowingCluster(2, 3, {}, (_, world) => (isOld ? greetingAs(6, world) : world))
+test("a cluster skips to the source's revision, and a member that was down follows", async () => {
+  const cluster = new GrowingCluster(2, 3)
   await cluster.client(async (world) => {
     const [from, to] = [await openLocalStore({ world }), cluster.store(world)]
     await from.control?.skipTo?.(gap, gap)
     await put(from, 'kept', 'yes')
     const migrate = async () => await (await Migration.begin({ from, to, world })).cutOver()
-    await expect(migrate()).rejects.toThrow('Upgrade them first')
-    isOld = false
-    for (const id of [1, 2, 3]) cluster.processOf(id).restart()
-    await sleep(world, 10_000)
     cluster.processOf(3).crash()
     expect((await migrate()).newRevision).toBeGreaterThan(gap)
     for (const id of [1, 2, 3]) cluster.processOf(id).restart()

@@ -16,7 +16,7 @@ import { DataSource } from 'typeorm'
 const url = process.argv[2] as string
 const source = await new DataSource({ type: 'postgres', url }).initialize()
 const pool = new pg.Pool({ connectionString: url })
-const althing = await open(url, { compatibility: '0.7', timeout: '1m' })
+const althing = await open(url, { timeout: '1m' })
 const outbox = await althing.transactions.outbox('shop', postgres(pool))
 const inbox = await althing.transactions.inbox(postgres(pool))
 const mails = althing.queues.open<string>('mails')

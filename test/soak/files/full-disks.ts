@@ -10,7 +10,6 @@ import { NodeCluster, world } from '../../processes/support/node-cluster.ts'
 import { scratchFolder } from '../../processes/support/scratch-folder.ts'
 import { wholeAgain } from '../../processes/support/whole-again.ts'
 import { SmallDisk } from '../small-disk.ts'
-import { setting } from '../setting.ts'
 
 const mebibyte = 2 ** 20
 const nodes = 4
@@ -51,7 +50,7 @@ async function drill(
   admin: BlockAdmin,
   disks: readonly SmallDisk[],
 ): Promise<FullDisksReport> {
-  await using althing = await open(cluster.url, { ...setting(), world, timeout: '60s' })
+  await using althing = await open(cluster.url, { world, timeout: '60s' })
   const ledger = new WrittenFiles(althing.files)
   const problems: string[] = []
   const expect = (phase: string, ending: string): void => {

@@ -6,9 +6,8 @@ import { isAlthingError, open, textCodec } from 'althing'
 import type { RecordedClient } from 'althing/testing/history'
 import { pause } from '../../processes/support/eventually.ts'
 import { openWorkload, print, type WriteKind } from './workload.ts'
-import { setting } from '../setting.ts'
 
-const althing = await open(process.env['ALTHING_URL'] ?? '', setting())
+const althing = await open(process.env['ALTHING_URL'] ?? '')
 const { registers, client, read, work, jobs, messages, lists } = openWorkload(althing)
 const stopped = new AbortController()
 let lastId = 0

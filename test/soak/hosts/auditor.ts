@@ -3,10 +3,9 @@ import { readFileSync } from 'node:fs'
 import { type List, open } from 'althing'
 import { within } from '../../processes/support/eventually.ts'
 import { donePrefix, openWorkload, print } from './workload.ts'
-import { setting } from '../setting.ts'
 
 const { keys, actors } = JSON.parse(readFileSync('audit.json', 'utf8')) as Record<'keys' | 'actors', string[]>
-const althing = await open(process.env['ALTHING_URL'] ?? '', { ...setting(), timeout: '60s' })
+const althing = await open(process.env['ALTHING_URL'] ?? '', { timeout: '60s' })
 const { registers, client, read, work, jobs, messages, lists } = openWorkload(althing)
 
 const recorded = client('auditor')

@@ -14,7 +14,7 @@ export function openWorkload(althing: Althing) {
   const registers = althing.store.as(textCodec)
   // All namespaces share the kernel's monotonic clock. Microseconds keep the times whole.
   const clock = { monotonicMs: () => Number(process.hrtime.bigint() / 1_000n) }
-  const recorder = new HistoryRecorder(clock, { sink: (history) => print({ history }), callsMax: Infinity })
+  const recorder = new HistoryRecorder(clock, { sink: (history) => print({ history }), maxCalls: Infinity })
   const jobs = althing.queues.open<string>('jobs')
   return {
     registers,

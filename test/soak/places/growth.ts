@@ -6,7 +6,6 @@ import { type ClusterMember, NodeCluster, timeout, world } from '../../processes
 import { operator } from '../../processes/support/operator.ts'
 import { startLoops } from './loops.ts'
 import { WrittenKeys } from './written-keys.ts'
-import { setting } from '../setting.ts'
 
 export interface GrowthOptions {
   /** From three to so many, and back. */
@@ -44,9 +43,8 @@ const tellEveryMs = 10_000
 
 export async function growth(options: GrowthOptions): Promise<GrowthReport> {
   const cluster = await NodeCluster.startInsecure(3)
-  const own = await open(cluster.url, { ...setting(), world, timeout })
+  const own = await open(cluster.url, { world, timeout })
   const althing = await open(`${cluster.url}?shards=${name}&count=${options.shards}`, {
-    ...setting(),
     world,
     timeout,
   })

@@ -6,7 +6,6 @@ import { Simulation } from '../../../src/testing/world/simulation.ts'
 import { pause } from '../../processes/support/eventually.ts'
 import { NodeCluster, world } from '../../processes/support/node-cluster.ts'
 import { openClusterNode } from '../../../src/blocks/open-node.ts'
-import { setting } from '../setting.ts'
 
 export const regions = ['eu', 'uk', 'asia'] as const
 export type Region = (typeof regions)[number]
@@ -58,8 +57,7 @@ export async function inSimulatedRegions<T>(
   let isOver = false
   await simulation.runUntil(3_000)
   const result = body({
-    open: (region, query = '') =>
-      open(url + query, { ...setting(), world: worlds.get(region), region, timeout: '10s' }),
+    open: (region, query = '') => open(url + query, { world: worlds.get(region), region, timeout: '10s' }),
     nowMs: () => simulation.nowMs,
     pause: (ms) => new Promise((resolve) => simulation.after(ms, resolve)),
     cutOff: async (region) => {
@@ -91,8 +89,7 @@ export async function inDelayedProcesses<T>(
   try {
     await cluster.ready()
     return await body({
-      open: (region, query = '') =>
-        open(cluster.url + query, { ...setting(), world, region, timeout: '10s' }),
+      open: (region, query = '') => open(cluster.url + query, { world, region, timeout: '10s' }),
       nowMs: () => performance.now(),
       pause,
       cutOff: async (region) => {

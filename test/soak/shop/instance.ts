@@ -8,7 +8,6 @@ import { annotate, isAlthingError, open, trace } from 'althing'
 import { WebSocketServer } from 'ws'
 import { chores } from './chores.ts'
 import { takeOrders } from './take-orders.ts'
-import { setting } from '../setting.ts'
 
 const say = (event: object): void => void process.stdout.write(`${JSON.stringify(event)}\n`)
 
@@ -27,7 +26,6 @@ const basket = Object.fromEntries(
   Array.from({ length: 10 }, (_, item) => [`item.${item}`, 'x'.repeat(4_000)]),
 )
 const althing = await open(process.argv[2] ?? '', {
-  ...setting(),
   traces: { service: 'shop', share: 1 },
   logs: true,
 })

@@ -10,7 +10,6 @@ import { flatGrowthMax, median } from '../memory.ts'
 import { nodeArguments } from '../node-arguments.ts'
 import { chores } from './chores.ts'
 import { Customers } from './customers.ts'
-import { setting } from '../setting.ts'
 
 export interface ShopSoakOptions {
   /** It runs at least until each fault has happened and each chore has succeeded. */
@@ -66,7 +65,7 @@ class ShopSoak {
     const gateway = Child.command(['gateway', '--url', url, '--service', 'shop', '--listen', address], probed)
     await gateway.event({ event: 'listening' })
 
-    await using althing = await open(url, { ...setting(), world })
+    await using althing = await open(url, { world })
     const customers = new Customers(althing, address)
     const closing = new AbortController()
     await Promise.all([customers.visit(closing.signal), this.#harm(customers).then(() => closing.abort())])

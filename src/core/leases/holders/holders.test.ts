@@ -149,7 +149,7 @@ describe('proof of death', () => {
       const fleet = new Fleet(bed)
       const attempts: number[] = []
       const process = fleet.spawn('worker', {}, async (althing) => {
-        const queue = althing.queues.open('mails', { backoff: { first: 1, most: 1 } })
+        const queue = althing.queues.open('mails', { backoff: { first: 1, max: 1 } })
         queue.process((job) => {
           if (attempts.push(job.attempt) < 3) bed.simulation.after(0, () => process.restart('kill'))
           return new Promise(() => {})
@@ -158,13 +158,6 @@ describe('proof of death', () => {
       })
       await sleep(world, 10_000)
       expect(attempts).toEqual([1, 2, 3])
-    }))
-
-  test("under '0.5' the lease decides", () =>
-    withPair({ host: 'a', compatibility: '0.5' }, { host: 'a' }, async ({ fleet, holder, wait }) => {
-      holder.crash('kill')
-      await wait(15_000)
-      expect(fleet.of('other')).toEqual([])
     }))
 
   test("a mark that the dead process did not write ends nobody's lease", () =>

@@ -1,1 +1,0 @@
-export function withListOverloads(text: string): string
