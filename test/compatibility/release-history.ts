@@ -15,6 +15,7 @@ export const releaseHistory: readonly PastRelease[] = [
   { commit: '5f4eb5b7', version: '0.4.0' },
   { commit: '3928da52', version: '0.5.0' },
   { commit: '9cfd5c5f', version: '0.6.0' },
+  { commit: '761f4cb5', version: '0.7.0' },
 ]
 
 export const newestRelease = releaseHistory.at(-1) as PastRelease
