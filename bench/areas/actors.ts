@@ -187,7 +187,7 @@ async function costsAt(awake: number, seconds: number) {
     const filler = await actors.host()
     await callEach(call, 'add', awake)
     await filler.close()
-    await actors.host({ awakeMax: awake, idle: '1h' })
+    await actors.host({ maxAwake: awake, idle: '1h' })
     const heapBefore = heapMebibytesInUse()
     const wakeUs = await processorUs(() => callEach(call, 'get', awake).then(() => ({ calls: awake })))
     const bytes = Math.round((2 ** 20 * (heapMebibytesInUse() - heapBefore)) / awake)

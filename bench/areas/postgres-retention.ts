@@ -37,7 +37,7 @@ export async function benchPostgresRetention(
     const publish = async (): Promise<void> => {
       const beganMs = performance.now()
       for (let atMs = batchEveryMs; atMs <= minutes * 60_000; atMs += batchEveryMs) {
-        await topic.publishMany(batch, { timeoutMs: 300_000 })
+        await topic.publishMany(batch, { timeout: 300_000 })
         await wait(Math.max(0, beganMs + atMs - performance.now()))
         if (atMs % 60_000 !== 0) continue
         const { mib, history } = (await server.query(sizeQuery))[0] as Record<string, string>

@@ -77,7 +77,7 @@ async function connect(url: string) {
     .useL2Layer(redisDriver({ connection }))
     .useBus(redisBusDriver({ connection }))
   const bento = new BentoCache({ default: 'both', stores: { both }, ttl: '1h' })
-  const cache = althing.caches.open('users', { ttl: '1h', memory: { entriesMax: 100 } })
+  const cache = althing.caches.open('users', { ttl: '1h', memory: { maxEntries: 100 } })
   const limits = (name: string, calls: number): [Call, Call] => {
     const ours = althing.resilience.limit(name, { calls, every: '1d', shared: true, aloneShare: 0 })
     const peer = new RateLimiterRedis({

@@ -20,7 +20,7 @@ async function onEngine(
     for (const name of ['reserve', 'charge', 'ship']) await saga.step(name, () => 1, { compensate: () => {} })
   })
   // Each job adds the next with its own end: the cheapest durable way to do three steps on a queue.
-  const queue = queues.open<{ readonly id: number; readonly left: number }>('steps', { results: { most: 0 } })
+  const queue = queues.open<{ readonly id: number; readonly left: number }>('steps', { results: { max: 0 } })
   const waiting = new Map<number, (settled: Promise<void>) => void>()
   let lastId = 0
   queue.process(

@@ -11,14 +11,13 @@ import { workloads } from '../values/workloads.ts'
 const warmUpTurns = 6
 const turns = 16
 
-async function startSide(entry: string, compatibility: string) {
-  const child = fork(new URL('../values/side.js', import.meta.url), [entry, compatibility], {
+async function startSide(entry: string, env: NodeJS.ProcessEnv = {}) {
+  const child = fork(new URL('../values/side.js', import.meta.url), [entry], {
+    env: { ...process.env, ...env },
     execArgv: ['--single-threaded'],
   })
   const exited = new AbortController()
-  child.once('exit', (code) =>
-    exited.abort(new Error(`the side with '${compatibility}' exited with ${code}`)),
-  )
+  child.once('exit', (code) => exited.abort(new Error(`the side of ${entry} exited with ${code}`)))
   const answer = async () => (await once(child, 'message', { signal: exited.signal }))[0] as number
   await answer()
   return {
@@ -30,8 +29,8 @@ async function startSide(entry: string, compatibility: string) {
 export async function benchValues(print: (text: string) => void): Promise<AreaResult> {
   const release = await cachedRelease('3928da52')
   if ('missing' in release) throw new Error(release.missing)
-  using now = await startSide('althing', '0.6')
-  using then = await startSide(pathToFileURL(release.entry).href, '0.5')
+  using now = await startSide('althing')
+  using then = await startSide(pathToFileURL(release.entry).href, { ALTHING_COMPATIBILITY: '0.5' })
   const figures: Figure[] = []
   for (const name of Object.keys(workloads)) {
     const [ours, peer] = [[] as number[], [] as number[]]
@@ -52,7 +51,7 @@ export async function benchValues(print: (text: string) => void): Promise<AreaRe
   }
   print(tableOfFigures(figures))
   const setup = {
-    ours: "this version with '0.6'",
+    ours: 'this version',
     peer: "release 0.5 with '0.5'",
     figures: figures.map(reportOf),
   }

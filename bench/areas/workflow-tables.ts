@@ -12,7 +12,6 @@ import { onPostgres } from './workflows.ts'
 
 const callers = 32
 const rate = { unit: '1/s', better: 'more' } as const
-const compatibility = '0.7'
 
 async function startWorker(side: string, url: string): Promise<Disposable> {
   const child = fork(new URL('../workflows/remote-worker.js', import.meta.url), [side, url])
@@ -31,7 +30,7 @@ async function remoteRuns(url: string, { seconds, rounds }: BenchOptions): Promi
       rates.push((await inTurn([run], count, seconds, rounds))(run, 'perSecond'))
     return rates
   }
-  await using althing = await open(url, { compatibility })
+  await using althing = await open(url)
   const order = althing.workflows.open('order')
   const ours = await measure('ours', async () => await order.result((await order.start(null)).id))
   const client = await DBOSClient.create({ systemDatabaseUrl: url, systemDatabasePoolSize: 20 })
@@ -55,8 +54,8 @@ const copies = (count: number): string => `
 
 async function storedRuns(url: string, { seconds, rounds, queue }: BenchOptions): Promise<Figure[]> {
   const count = queue?.jobs ?? 500_000
-  await using largeStore = await open(`${url}?schema=large`, { compatibility })
-  await using smallStore = await open(`${url}?schema=small`, { compatibility })
+  await using largeStore = await open(`${url}?schema=large`)
+  await using smallStore = await open(`${url}?schema=small`)
   const [large, small] = [ourThreeSteps(largeStore), ourThreeSteps(smallStore)]
   const sql = new pg.Client(url)
   await sql.connect()

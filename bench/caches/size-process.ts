@@ -16,7 +16,7 @@ interface Cache {
 function createCache(): Cache {
   if (kind === 'lru-cache') return new LRUCache<string, number>({ max: size, ttl: ttlMs })
   const world = createNodeWorld({ dataFolder: 'unused' })
-  return createMemoryCache<number>({ world, policy: kind as 'lru' | 'lfu', entriesMax: size, ttlMs })
+  return createMemoryCache<number>({ world, policy: kind as 'lru' | 'lfu', maxEntries: size, ttl: ttlMs })
 }
 
 function memoryBytes(): number {

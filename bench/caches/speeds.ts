@@ -55,7 +55,11 @@ interface SyncCache {
 }
 
 function ours(): SyncCache {
-  return createMemoryCache<Value>({ world: createNodeWorld({ dataFolder: '.' }), entriesMax: entries, ttlMs })
+  return createMemoryCache<Value>({
+    world: createNodeWorld({ dataFolder: '.' }),
+    maxEntries: entries,
+    ttl: ttlMs,
+  })
 }
 
 function lru(): SyncCache {
@@ -90,7 +94,7 @@ function writing(cache: SyncCache): Rate {
 
 /** Values that are there, asked for by one caller with a function that would load them. */
 async function readThrough(althing: Althing, bento: BentoCache<never>): Promise<[string, Rate][]> {
-  const cache = althing.caches.open<Value>('bench', { memory: { entriesMax: entries } })
+  const cache = althing.caches.open<Value>('bench', { memory: { maxEntries: entries } })
   const lruCache = new LRUCache<string, Value>({ max: entries, ttl: ttlMs, fetchMethod: () => value })
   const both = new Cacheable({ ttl: ttlMs })
   const load = (): Value => value

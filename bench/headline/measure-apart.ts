@@ -8,7 +8,7 @@ export async function measureApart(
   args: readonly string[],
   limitMs?: number,
 ): Promise<Comparison> {
-  const child = fork(program, args, { env: { ALTHING_COMPATIBILITY: '0.7', ...process.env } })
+  const child = fork(program, args)
   let comparison: Comparison | undefined
   child.once('message', (message) => {
     comparison = message as Comparison

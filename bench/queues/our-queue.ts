@@ -3,7 +3,7 @@ import type { JobData, QueueDriver, QueueTarget } from './queue-driver.ts'
 
 export async function openOurQueue({ url, name, prefetch }: QueueTarget): Promise<QueueDriver> {
   const althing = await open(url, { timeout: '1m' })
-  const queue = althing.queues.open<JobData>(name, { results: { most: 0 } })
+  const queue = althing.queues.open<JobData>(name, { results: { max: 0 } })
   const { overview } = althing.queues
   return {
     add: (data) => queue.add(data),

@@ -1,8 +1,8 @@
 // One side of the benchmark. For each workload that it is sent, it runs one turn and answers with the CPU of a call, in µs.
-import type { Althing, OpenOptions, open } from 'althing'
+import type { Althing, open } from 'althing'
 import { callers, type Work, workloads } from './workloads.ts'
 
-const [entry = '', compatibility] = process.argv.slice(2)
+const [entry = ''] = process.argv.slice(2)
 const release = (await import(entry)) as { open: typeof open }
 let current: { readonly name: string; readonly althing: Althing; readonly work: Work } | undefined
 
@@ -11,7 +11,7 @@ async function turn(name: string): Promise<number> {
   if (workload === undefined) throw new Error(`there is no workload '${name}'`)
   if (current?.name !== name) {
     await current?.althing.close()
-    const althing = await release.open('memory:', { compatibility, accept: ['durable'] } as OpenOptions)
+    const althing = await release.open('memory:', { accept: ['durable'] })
     current = { name, althing, work: await workload.prepare(althing) }
   }
   const before = process.cpuUsage()

@@ -47,9 +47,8 @@ export async function openLatestSearch(url: string, count: number) {
   let calls = 0
   const search = (hasKey: boolean, limit: number, state?: 'failed') => async (): Promise<void> => {
     const key = hasKey ? `customer-${calls++ % Math.ceil(count / runsPerKey)}` : undefined
-    const { transactions } = await althing.workflows.search({ key, state, limit, order: 'newest' })
-    if (transactions.length !== limit)
-      throw new Error(`the search found ${transactions.length} of ${limit} runs`)
+    const { runs } = await althing.workflows.search({ key, state, limit, order: 'newest' })
+    if (runs.length !== limit) throw new Error(`the search found ${runs.length} of ${limit} runs`)
   }
   const searches = {
     "one key's 20 newest": search(true, 20),

@@ -46,7 +46,7 @@ export async function openParkedSearch(url: string, count: number) {
   }
   while (!(await isIndexBuilt(althing))) await sleep(200)
   const search = async (): Promise<void> => {
-    const { transactions: found, cursor } = await althing.workflows.search({ state: 'parked' })
+    const { runs: found, cursor } = await althing.workflows.search({ state: 'parked' })
     if (found.length !== parkedCount || cursor !== undefined)
       throw new Error(`the search found ${found.length} of ${parkedCount} workflows`)
   }

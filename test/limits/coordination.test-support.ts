@@ -100,8 +100,8 @@ const primitives = table(simulated, [
 
 const by = { author: 'ada' }
 const nested = (levels: number): unknown => (levels === 0 ? 1 : [nested(levels - 1)])
-const keepVersions = ({ raw, world }: Althing, historyMax: number) =>
-  new ConfigService({ store: raw, world, historyMax })
+const keepVersions = ({ raw, world }: Althing, maxHistory: number) =>
+  new ConfigService({ store: raw, world, maxHistory })
 
 const config = table(simulated, [
   limit("characters of a setting's name", { max: 128 }, invalid('128'), ({ config }, n) =>
@@ -120,8 +120,8 @@ const config = table(simulated, [
   limit('characters of a schema', { max: 65_536 }, invalid('65536'), ({ config }, n) =>
     config.setSchema('a', { title: text(n - '{"title":""}'.length) }, by),
   ),
-  limit('versions in a history', { max: 1_000 }, invalid('historyMax'), keepVersions),
-  limit('versions in a history', { min: 2 }, invalid('historyMax'), keepVersions),
+  limit('versions in a history', { max: 1_000 }, invalid('maxHistory'), keepVersions),
+  limit('versions in a history', { min: 2 }, invalid('maxHistory'), keepVersions),
   limit(
     'instances with own settings',
     { max: 1_000, isCostly: true },
@@ -138,8 +138,8 @@ const config = table(simulated, [
 ])
 
 const cron = table(simulated, [
-  limit('records of a schedule', { max: 1_000 }, invalid('historyMax'), ({ cron }, n) =>
-    cron.schedule({ name: 'a', every: '1d', historyMax: n, run: () => {} }),
+  limit('records of a schedule', { max: 1_000 }, invalid('maxHistory'), ({ cron }, n) =>
+    cron.schedule({ name: 'a', every: '1d', maxHistory: n, run: () => {} }),
   ),
   limit('counted missed times', { max: 100 + 1 }, 'cut', async ({ world, cron }, n) => {
     const schedule = { name: 'a', every: '2s', startWithin: 100, missed: 'skip', run: () => {} } as const

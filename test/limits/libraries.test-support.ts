@@ -99,8 +99,8 @@ const timed = table(simulated, [
   limit("bytes of a member's tags", { max: 400 }, invalid('400'), (app, n) =>
     member(app, 'a', { a: text(n - 1) }),
   ),
-  limit('entriesMax of a memory cache', { max: 16_777_215 }, invalid('entriesMax'), ({ world }, n) =>
-    createMemoryCache({ world, entriesMax: n }),
+  limit('maxEntries of a memory cache', { max: 16_777_215 }, invalid('maxEntries'), ({ world }, n) =>
+    createMemoryCache({ world, maxEntries: n }),
   ),
   limit('snowflake ids of a millisecond', { max: 4_096 }, 'cut', async ({ world }, n) => {
     const ids = await openFixedSnowflake({ world, worker: 1 })

@@ -20,8 +20,8 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'hybrid-clock-follows-any-remote',
     file: 'protocols/clocks/hybrid-clock.ts',
-    find: 'if (aheadMs > this.#skewMsMax) {',
-    replace: 'if (aheadMs < -this.#skewMsMax) {',
+    find: 'if (aheadMs > this.#maxSkewMs) {',
+    replace: 'if (aheadMs < -this.#maxSkewMs) {',
     source: 'Kulkarni et al. 2014, section 5: a bound on what is taken from others',
     test: 'protocols/clocks/hybrid-clock.test.ts',
   },

@@ -48,7 +48,7 @@ beforeAll(async () => {
   await althing.discovery.register({ service: 'shop', address: `127.0.0.1:${port}` })
   gateway = await createGateway(
     { world: althing.world, http: new NodeHttpProxyHost(), directory: althing.discovery },
-    { service: 'shop', listen: '127.0.0.1:0', limits: { requestBodyBytesMax: bytes.length } },
+    { service: 'shop', listen: '127.0.0.1:0', limits: { maxRequestBodyBytes: bytes.length } },
   )
 })
 

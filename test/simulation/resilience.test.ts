@@ -10,7 +10,7 @@ import { chunkLifeShare } from '../../src/blocks/resilience/cluster/shared-limit
 const machines = 8
 const perMachine = 25
 const limit = { calls: 200, every: '1s', shared: true, aloneShare: 0 } as const
-const breaker = { failures: 3, openFor: '1s', openForMax: '8s', shared: true } as const
+const breaker = { failures: 3, openFor: '1s', maxOpenFor: '8s', shared: true } as const
 
 test('two hundred instances: limits hold and breakers do not oscillate, while machines die and clocks drift and jump', () =>
   simulate(async (app, bed) => {

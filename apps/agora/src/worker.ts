@@ -117,7 +117,7 @@ const settings = {
   actors: {
     listen: values['actors-listen'] ?? `${host}:0`,
     ttl: 1_000 * flags.whole('actors-ttl', values['actors-ttl'], 2, 600),
-    awakeMax: flags.whole('awake-max', values['awake-max'], 1, 10_000_000),
+    maxAwake: flags.whole('awake-max', values['awake-max'], 1, 10_000_000),
     ...(advertise === undefined ? {} : { advertise }),
   },
   relayCount: flags.whole('relays', values.relays, 1, 96),

@@ -25,7 +25,7 @@ export type Placement = number | 'Althing'
 const slotOf = (slots: number): TaskOptions => ({
   cpu: Math.floor((1_000 * workerSize.cpu) / slots) / 1_000,
   memory: `${Math.floor(workerSize.memoryMiB / slots)}MiB`,
-  memoryMax: `${workerSize.memoryMiB}MiB`,
+  maxMemory: `${workerSize.memoryMiB}MiB`,
 })
 
 export interface Fleet {

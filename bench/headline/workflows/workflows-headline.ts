@@ -34,7 +34,7 @@ async function measureWorkflows(options: Rounds): Promise<Comparison> {
       rivals: [featured.rival.en],
       rows: await compareThroughput(featured, sides, options),
       method: [
-        `Both use ${engine.description}. Althing has \`compatibility: '0.7'\`, so its runs are in tables. DBOS has 20 connections in each process and runs each workflow in its caller, without a queue. ${roundsText(options)}`,
+        `Both use ${engine.description}. Althing's runs are in tables. DBOS has 20 connections in each process and runs each workflow in its caller, without a queue. ${roundsText(options)}`,
         fleetText(options),
       ],
     }

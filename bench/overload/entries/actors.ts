@@ -25,7 +25,7 @@ export function actorEntry(description: string, actors: number, work: () => unkn
       const carts = await openActors(url)
       const token = await carts.call('witness', 'token')
       return {
-        call: (index) => carts.call(`cart-${index % actors}`, 'add', undefined, { timeoutMs }),
+        call: (index) => carts.call(`cart-${index % actors}`, 'add', undefined, { timeout: timeoutMs }),
         hasLostLease: async () => (await carts.call('witness', 'token')) !== token,
       }
     },

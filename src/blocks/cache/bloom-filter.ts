@@ -60,7 +60,7 @@ export class BloomFilter {
   /** Returns false if the key was definitely never added, and true if it probably was. */
   mayHave(key: string): boolean {
     const isSet = (at: number, bit: number): boolean => ((this.#bytes[at] as number) & bit) !== 0
-    // A filter that an older release saved holds every number as the empty text.
+    // A saved filter may hold every number as the empty text, and its bytes do not say so.
     return this.#visit(keyText(key), isSet) || (typeof key !== 'string' && this.#visit('', isSet))
   }
 

@@ -7,12 +7,11 @@ import { CacheService } from './cache-service.ts'
 import type { Cache, CacheOptions } from './cache-types.ts'
 import { maxUnsent } from './unsent-invalidations.ts'
 
-/** A cache as `open` makes it under the newest setting. */
+/** A cache as `open` makes it. */
 function opened<Value>(app: App, options: CacheOptions<Value>): Cache<Value> {
-  const world = { ...app.world, compatibility: '0.6' } as const
   const slot = app.store.control?.healthSlot as HealthSlot
-  slot.health ??= new StoreHealth(app.store, world, { name: 'test' })
-  return new CacheService({ ...app, world }).open('prices', options)
+  slot.health ??= new StoreHealth(app.store, app.world, { name: 'test' })
+  return new CacheService(app).open('prices', options)
 }
 
 /** By the simulator's clock. */

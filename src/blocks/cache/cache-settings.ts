@@ -1,5 +1,4 @@
 import { checkOptionNames } from '../../core/contracts/call-options.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { copyValue } from '../../core/base/copy-value.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
@@ -60,7 +59,7 @@ export interface CacheSettings<Value> {
 }
 
 /** Throws `invalid-argument`. */
-export function cacheSettings<Value>(world: World, options: CacheOptions<Value>): CacheSettings<Value> {
+export function cacheSettings<Value>(options: CacheOptions<Value>): CacheSettings<Value> {
   checkOptionNames(options, [...Object.keys(cacheDefaults), ...withoutDefault])
   const given = withDefaults(cacheDefaults, options)
   const { load, save, mayExist, refreshAfter, maxLoads } = options
@@ -68,12 +67,12 @@ export function cacheSettings<Value>(world: World, options: CacheOptions<Value>)
     throw invalidArgument('jitter', given.jitter, 'a number from 0 to 1')
   for (const [field, value] of Object.entries({ load, save, mayExist }))
     if (value !== undefined && typeof value !== 'function') throw invalidArgument(field, value, 'a function')
-  const copyValues = options.copyValues ?? !keeps(world, 'cache-copies')
+  const copyValues = options.copyValues ?? true
   if (typeof copyValues !== 'boolean') throw invalidArgument('copyValues', copyValues, 'true or false')
   return {
     copy: copyValues ? copyValue : (value) => value,
     parse: parserOf(options.schema),
-    isStoreOptional: options.behind !== true && !keeps(world, 'cache-outages'),
+    isStoreOptional: options.behind !== true,
     load,
     save,
     mayExist,
@@ -84,11 +83,7 @@ export function cacheSettings<Value>(world: World, options: CacheOptions<Value>)
     staleForMs: durationArgument('staleFor', given.staleFor),
     graceForMs: durationArgument('graceFor', given.graceFor),
     waitTimeoutMs: durationArgument('waitTimeout', given.waitTimeout, 1),
-    loadWaitMs: durationArgument(
-      'loadWait',
-      options.loadWait ?? options.waitTimeout ?? (keeps(world, 'load-wait') ? given.waitTimeout : '5m'),
-      1,
-    ),
+    loadWaitMs: durationArgument('loadWait', options.loadWait ?? options.waitTimeout ?? '5m', 1),
     maxStaleMs: durationArgument('maxStale', given.maxStale, 1),
     maxLoads: maxLoads === undefined ? undefined : wholeNumber('maxLoads', maxLoads, 1, 1_000_000),
   }

@@ -1,8 +1,6 @@
 import type { Duration } from '../../core/base/duration.ts'
 import type { WriteOptions } from '../../core/contracts/store.ts'
-import type { Foreign } from '../../core/base/lenient.ts'
 import type { StandardSchema } from '../../core/schemas/standard-schema.ts'
-import type { Lenient } from '../../core/base/lenient.ts'
 
 /** The context passed to a cache's `load` and `save` functions. */
 export interface SourceContext {
@@ -39,12 +37,8 @@ export interface MemoryOptions<Value> {
   readonly policy?: 'lru' | 'lfu' | 'fifo'
   /** The maximum number of entries in memory. Default 1,000. */
   readonly maxEntries?: number
-  /** @deprecated Use `maxEntries`. */
-  readonly entriesMax?: number
   /** The maximum total weight of all entries, as measured by `weigh`. Default: no limit. */
   readonly maxWeight?: number
-  /** @deprecated Use `maxWeight`. */
-  readonly weightMax?: number
   /** Returns an entry's weight, such as its size in bytes. Default: 1 for every entry. */
   readonly weigh?: (value: Value, key: string) => number
 }
@@ -64,7 +58,7 @@ export interface CacheOptions<Value> {
    * A Standard Schema for the values, such as one of Zod. An entry that does not fit, such as one of an older
    * release of your program, counts as a miss. A loaded or set value that does not fit is refused.
    */
-  readonly schema?: StandardSchema<Value> | Foreign
+  readonly schema?: StandardSchema<Value> | undefined
   /** How long a value is fresh. Default '5m'. */
   readonly ttl?: Duration
   /**
@@ -89,8 +83,8 @@ export interface CacheOptions<Value> {
   /** How long an expired value is still served if the load fails (stale-if-error). Default 0. */
   readonly graceFor?: Duration
   /**
-   * How long a caller waits for the shared level before it loads the value itself. Default `'5s'`; with
-   * `compatibility: '0.7'`, the default wait ends once the store has answered nothing for half a second.
+   * How long a caller waits for the shared level before it loads the value itself. The default wait ends
+   * after 5 s, or once the store has answered nothing for half a second.
    */
   readonly waitTimeout?: Duration
   /**
@@ -111,7 +105,7 @@ export interface CacheOptions<Value> {
   /** Limits for the in-process level, or `false` to disable it. */
   readonly memory?: MemoryOptions<Value> | false
   /**
-   * With `compatibility: '0.5'`, each caller gets its own copy of a value. `false` shares one object instead,
+   * Each caller gets its own copy of a value by default. `false` shares one object instead,
    * which is faster for large values that nobody mutates.
    */
   readonly copyValues?: boolean
@@ -119,7 +113,7 @@ export interface CacheOptions<Value> {
 
 export interface GetOptions {
   /** How long this caller waits before it rejects with `timeout`; in `warm`, for each key. */
-  readonly timeout?: Lenient<Duration>
+  readonly timeout?: Duration | undefined
   /** Cancels this caller's wait with `aborted`. The load continues for other callers. */
   readonly signal?: AbortSignal
 }
@@ -175,8 +169,8 @@ export interface CacheStatistics {
 }
 
 /**
- * A cache shared by all processes that open the same name. With `compatibility: '0.5'`, each caller gets its
- * own copy of a value. Otherwise callers share one object, and must not mutate it.
+ * A cache shared by all processes that open the same name. Each caller gets its own copy of a value, unless
+ * `copyValues` is false.
  */
 export interface Cache<Value> extends AsyncDisposable {
   /** The cache's name. */
@@ -213,7 +207,7 @@ export interface Cache<Value> extends AsyncDisposable {
   set(key: string, value: Value, options?: SetOptions & Fenced): Promise<void>
   /**
    * Deletes an entry in all processes, and returns whether it existed. The result of a load in flight is not
-   * cached. With `compatibility: '0.7'`, it returns false during an outage, and the deletion is sent later.
+   * cached. During an outage it returns false, and the deletion is sent later.
    */
   delete(key: string, options?: GetOptions & Fenced): Promise<boolean>
   /**

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import {
   type App,
@@ -155,8 +154,7 @@ test('a process that hears nothing serves no value from before for longer than m
     await eventually(app.world, () => expect(seen.at(-1)?.name).toBe('ada'))
     const heal = bed.isolate('reader')
     await users.set('ada', { name: 'augusta' })
-    const alone = keeps(app.world, 'cache-outages') ? 'failed' : undefined
-    await eventually(app.world, () => expect(seen.at(-1)?.name).toBe(alone))
+    await eventually(app.world, () => expect(seen.at(-1)?.name).toBeUndefined())
     heal()
     await eventually(app.world, () => expect(seen.at(-1)?.name).toBe('augusta'))
   }))
@@ -358,8 +356,7 @@ test('refuses bad input by its name', () =>
     await expect(users.get('')).rejects.toMatchObject(bad)
     await expect(users.set('ada', Number.NaN)).rejects.toMatchObject(bad)
     await expect(users.set('ada', ada, { tags: [''] })).rejects.toMatchObject(bad)
-    const unstorable = keeps(app.world, 'kept-types') ? new Map() : Number.NaN
-    await expect(users.getOrLoad('ada', () => unstorable)).rejects.toMatchObject(bad)
+    await expect(users.getOrLoad('ada', () => Number.NaN)).rejects.toMatchObject(bad)
     await expect(users.warm(['ada'])).rejects.toMatchObject(bad)
     await caches.close()
     await expect(users.get('ada')).rejects.toMatchObject({ code: 'closed' })

@@ -97,7 +97,7 @@ export class PlainChanges implements ChangeSource {
     this.#storeVersion = Infinity
     this.#world.logger.log(
       'error',
-      "another client stores this Redis store's caches in the older format, so the two miss each other's invalidations: upgrade that client, or open the store with '?plainKeys=false'",
+      "another client stores this Redis store's caches outside plain keys, so the two miss each other's invalidations: upgrade that client",
     )
   }
 }

@@ -6,7 +6,6 @@ import { LazySignal } from '../../core/base/lazy-signal.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { isAbortOf, logUserError } from '../../core/contracts/log-user-error.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { asStored, valueDialects } from '../../core/contracts/values.ts'
 import { settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -316,7 +315,7 @@ export class Flight<Value> {
       stored = await Promise.race([loaded, closed.promise])
       // A load that was told to stop may have returned a part of the value, or nothing.
       if (heedsSignal) signal.throwIfAborted()
-      stored = asStored(stored, valueDialects.internal, !keeps(world, 'cache-copies'))
+      stored = asStored(stored, valueDialects.internal, true)
       value = settings.parse === undefined ? stored : await settings.parse(stored)
     } catch (error) {
       counts.loadsFailed++

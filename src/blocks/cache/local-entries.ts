@@ -40,13 +40,13 @@ export class LocalEntries<Value> {
     this.#feed = feed
     this.#settings = settings
     if (memory === false) return
-    checkOptionNames(memory, ['policy', 'maxEntries', 'maxWeight', 'entriesMax', 'weightMax', 'weigh'])
+    checkOptionNames(memory, ['policy', 'maxEntries', 'maxWeight', 'weigh'])
     const { weigh, ...bounds } = memory
     this.#memory = createMemoryCache<LocalEntry<Value>>({
       ...bounds,
       world,
       // The entries have their own times, by which they are judged when they are asked for.
-      ttlMs: Number.POSITIVE_INFINITY,
+      ttl: Number.POSITIVE_INFINITY,
       weigh: weigh && (({ value }, key) => (value === undefined || value === null ? 1 : weigh(value, key))),
     })
   }

@@ -8,7 +8,7 @@ const course = () => ({ prices: [100], at: new Date(0), logo: Buffer.from('a') }
 
 test("neither a reader's nor the loader's later changes reach other callers", () =>
   simulate(async (app) => {
-    const caches = new CacheService({ ...app, world: { ...app.world, compatibility: '0.5' } })
+    const caches = new CacheService(app)
     const source = course()
     const cache = caches.open('courses', { load: () => source })
     const checkAndSpoil = (value: typeof source = expect.unreachable()) => {
@@ -27,12 +27,11 @@ test("neither a reader's nor the loader's later changes reach other callers", ()
   }))
 
 test.each([
-  ['0.4', undefined, true],
-  ['0.5', false, true],
-  ['0.5', undefined, false],
-] as const)('with %s and copyValues: %s, sharing is %s', (compatibility, copyValues, isShared) =>
+  [false, true],
+  [undefined, false],
+] as const)('with copyValues: %s, sharing is %s', (copyValues, isShared) =>
   simulate(async (app) => {
-    const caches = new CacheService({ ...app, world: { ...app.world, compatibility } })
+    const caches = new CacheService(app)
     const cache = caches.open('courses', { load: () => [1], copyValues })
     expect((await cache.get('a')) === (await cache.get('a'))).toBe(isShared)
   }),
@@ -46,16 +45,12 @@ test('a copy has the same JSON, and a circular value is left alone', () => {
   expect(copyValue(ring)).toBe(ring)
 })
 
-test.each([
-  ['0.4', true],
-  ['0.5', false],
-] as const)('with %s, whether the loading process alone keeps a class is %s', (compatibility, isKept) =>
+test('the loading process gets a plain object, as the others do', () =>
   simulate(async (app) => {
     class Menu {
       cents = 100
     }
-    const caches = new CacheService({ ...app, world: { ...app.world, compatibility } })
+    const caches = new CacheService(app)
     const menu = await caches.open('menus', { load: () => new Menu() }).get('a')
-    expect([menu instanceof Menu, menu?.cents]).toEqual([isKept, 100])
-  }),
-)
+    expect([menu instanceof Menu, menu?.cents]).toEqual([false, 100])
+  }))

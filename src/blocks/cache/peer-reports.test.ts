@@ -60,7 +60,7 @@ test('the signal of a load that succeeded does not fire', () =>
 // lru-cache#231
 test('an empty value can be weighed by its length', () =>
   withCaches(async (caches) => {
-    const cache = caches.open<string>('pages', { memory: { weightMax: 100, weigh: (page) => page.length } })
+    const cache = caches.open<string>('pages', { memory: { maxWeight: 100, weigh: (page) => page.length } })
     expect(await cache.getOrLoad('a', () => '')).toBe('')
     expect(cache.statistics.entries).toBe(1)
   }))
@@ -133,13 +133,13 @@ test('a key can have line breaks and tabs', () =>
 
 test('a cache with wrong options starts no worker', () =>
   withCaches(async (caches, { store, world }) => {
-    for (const wrong of [{ ttl: 'soon' }, { memory: { entriesMax: 0 } }])
-      expect(() => caches.open('users', { save: () => {}, behind: true, ...wrong })).toThrow(/ttl|entriesMax/)
+    for (const wrong of [{ ttl: 'soon' }, { memory: { maxEntries: 0 } }])
+      expect(() => caches.open('users', { save: () => {}, behind: true, ...wrong })).toThrow(/ttl|maxEntries/)
     await sleep(world, 3_000)
     expect(await keysUnder(store, '/althing/queues/')).toEqual([])
   }))
 
 test('a memory cache refuses a time that is text', () =>
   withCaches(async (_, { world }) => {
-    expect(() => createMemoryCache({ world, ttlMs: '5000' as never })).toThrow(/ttlMs/)
+    expect(() => createMemoryCache({ world, ttl: 'soon' })).toThrow(/ttl/)
   }))

@@ -1,6 +1,5 @@
 import { withTimeout } from '../../core/block/call-limit.ts'
 import { checkOptionNames } from '../../core/contracts/call-options.ts'
-import { warnOfIgnoredOption, warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { AlthingError, invalidArgument, refusal, isAlthingError } from '../../core/contracts/errors.ts'
 import type { WriteOptions } from '../../core/contracts/store.ts'
@@ -75,7 +74,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     const { world, feed, shared } = parts
     this.name = name
     this.#parts = parts
-    const settings = cacheSettings(world, options)
+    const settings = cacheSettings(options)
     this.#settings = settings
     this.#local = new LocalEntries({ world, feed, settings }, options.memory)
     this.#hotKeys = new HotKeys(world.clock)
@@ -117,7 +116,6 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     checkOptionNames(options, setOptionNames)
     const entry = this.#hit(key, load, options)
     if (entry !== undefined) return this.#settings.copy(entry.value) as Value | Loaded
-    warnOfUnknownOptions(options, setOptionNames)
     if (typeof load !== 'function') throw invalidArgument('load', load, 'a function')
     return (await this.#fetched(key, load, options)) as Value | Loaded
   }
@@ -158,7 +156,6 @@ export class TwoLevelCache<Value> implements Cache<Value> {
 
   async delete(key: string, options: WriteOptions = {}): Promise<boolean> {
     checkOptionNames(options, deleteOptionNames)
-    warnOfIgnoredOption('cache.delete', options)
     this.#assertOpen()
     return (await this.#invalidating({ key }, options, (call) => this.#delete(key, call))) ?? false
   }
@@ -175,7 +172,6 @@ export class TwoLevelCache<Value> implements Cache<Value> {
 
   async invalidateTag(tag: string, options: WriteOptions = {}): Promise<number> {
     checkOptionNames(options, deleteOptionNames)
-    warnOfIgnoredOption('cache.invalidateTag', options)
     this.#assertOpen()
     const change = (call: WriteOptions) => this.#changingAll(() => this.#parts.shared.deleteTagged(tag, call))
     return (await this.#invalidating({ tag }, options, change)) ?? 0
@@ -183,7 +179,6 @@ export class TwoLevelCache<Value> implements Cache<Value> {
 
   async clear(options: WriteOptions = {}): Promise<void> {
     checkOptionNames(options, deleteOptionNames)
-    warnOfIgnoredOption('cache.clear', options)
     this.#assertOpen()
     await this.#invalidating({}, options, (call) => this.#changingAll(() => this.#parts.shared.clear(call)))
   }

@@ -33,7 +33,7 @@ export class WriteBehind<Value> {
     this.#queue = parts.queues.open<PendingWrite>(`caches/${parts.name}`, {
       perKey: { concurrency: 1 },
       attempts: 1_000,
-      backoff: { first: '1s', most: '1m' },
+      backoff: { first: '1s', max: '1m' },
       // A value must not outlive its deletion here.
       results: { data: false },
     })

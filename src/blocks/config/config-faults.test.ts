@@ -66,7 +66,7 @@ class Observations {
 
 /** Writes, stages, widens, promotes, aborts, rolls back, and tries bad values; failures are part of the game. */
 async function write({ store, world, accept }: App, goesOn: () => boolean): Promise<void> {
-  const config = new ConfigService({ store, world, accept, historyMax: 1_000 })
+  const config = new ConfigService({ store, world, accept, maxHistory: 1_000 })
   const by = { author: 'writer' }
   for (let n = 1; goesOn(); n++) {
     try {

@@ -13,7 +13,6 @@ import { followRange } from '../../core/block/range-follower.ts'
 import { type ConfigRecord, currentKey, decodeRecord, globalScope } from './config-record.ts'
 import type { ConfigProblem, ConfigReader, ConfigState } from './config-types.ts'
 import { type ConfigView, evaluateView, type Records } from './config-view.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { earlierRecords } from './earlier-records.ts'
 import type { InstanceReporter } from './instance-reporter.ts'
 import type { LocalCopyFile } from './local-copy.ts'
@@ -279,7 +278,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
   async #startWithoutLatest(records: Records): Promise<void> {
     const { store, world, service, box, schema, identity } = this.#options
     const problem = this.#problem
-    if (problem === undefined || keeps(world, 'invalid-start')) return
+    if (problem === undefined) return
     // Nothing is wrong yet: the first version may still come.
     if (records.service === undefined && records.global === undefined) return
     const earlier =
@@ -305,8 +304,8 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
   }
 
   #failStart(): void {
-    const { world, service } = this.#options
-    if (this.#run !== undefined || keeps(world, 'invalid-start')) return
+    const { service } = this.#options
+    if (this.#run !== undefined) return
     const message = `the configuration of ${service} has no version that this process can use: ${this.#problem?.message}`
     this.#ready.reject(refusal('corrupt', message, { service, ...this.#problem }))
   }

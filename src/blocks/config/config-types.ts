@@ -88,7 +88,7 @@ export interface ConfigReader<Values = Readonly<Record<string, JsonValue>>> {
   readonly problem: ConfigProblem | undefined
   /**
    * Resolves once a valid version has loaded, from the store or the local copy. Rejects with `closed` or a
-   * non-retryable error. With `compatibility: '0.7'`, an invalid latest version gives way to the last valid one, and
+   * non-retryable error. An invalid latest version gives way to the last valid one, and
    * without one it rejects with `corrupt`.
    */
   readonly ready: Promise<void>

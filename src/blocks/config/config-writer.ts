@@ -50,7 +50,7 @@ export interface WriterParts {
   readonly world: World
   readonly box: SecretBox
   /** Versions kept. */
-  readonly historyMax: number
+  readonly maxHistory: number
 }
 
 /** A record with what is to be written into the history beside it. */
@@ -207,9 +207,9 @@ async function apply(
   read: Read,
   options: ConfigWriteOptions,
 ): Promise<TxnReply> {
-  const { store, historyMax } = parts
+  const { store, maxHistory } = parts
   const key = currentKey(scope)
-  const oldest = historyKey(scope, Math.max(0, next.record.latest - historyMax + 1))
+  const oldest = historyKey(scope, Math.max(0, next.record.latest - maxHistory + 1))
   const then: Operation[] = [
     putJson(key, next.record),
     ...next.entries.map((entry) => putJson(historyKey(scope, entry.version), entry)),

@@ -94,7 +94,7 @@ describe('config: layers and versions', () => {
 
   test('the history says who, when and why, is bounded, and tells the difference between versions', async () => {
     await withBed(async (app) => {
-      const config = serviceOf(app, { historyMax: 3 })
+      const config = serviceOf(app, { maxHistory: 3 })
       const startMs = app.world.clock.wallMs()
       await config.set('api', { a: 1, b: { x: [1] } }, { author: 'ada', message: 'first' })
       await config.set('api', { a: 2 }, { author: 'ben', message: 'more' })

@@ -1,5 +1,4 @@
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, Store, WriteOptions } from '../../core/contracts/store.ts'
@@ -84,7 +83,7 @@ export const configRequirements: Requirements = {
 }
 
 /** The default values of the configuration options. */
-export const configDefaults = { pullEvery: '1m', staleAfter: '10s', historyMax: 100 } as const
+export const configDefaults = { pullEvery: '1m', staleAfter: '10s', maxHistory: 100 } as const
 
 const changeNames = [
   'author',
@@ -106,8 +105,6 @@ export interface ConfigServiceOptions extends ServiceOptions {
   readonly secrets?: SecretKeys
   /** How many versions of each scope to retain when this process writes, from 2 to 1,000. Default: 100. */
   readonly maxHistory?: number
-  /** @deprecated Use `maxHistory`. */
-  readonly historyMax?: number
 }
 
 /** Changes to a scope that are applied atomically, as one version. */
@@ -148,12 +145,12 @@ export class ConfigService extends Service {
     super('config', configRequirements, options)
     preloadValidator()
     const { store, world } = this
-    const { historyMax } = resolveAliases(options, { maxHistory: 'historyMax' })
+    const { maxHistory } = options
     this.#parts = {
       store,
       world,
       box: new SecretBox(options.secrets, world.random),
-      historyMax: wholeNumber('historyMax', historyMax ?? configDefaults.historyMax, 2, 1_000),
+      maxHistory: wholeNumber('maxHistory', maxHistory ?? configDefaults.maxHistory, 2, 1_000),
     }
   }
 

@@ -6,13 +6,12 @@ import { ConfigService } from './config.ts'
 
 const by = { author: 'ada' }
 const schema = z.object({ beta: z.boolean(), pool: z.number().default(0) })
-const newest = (app: App) => new ConfigService({ ...app, world: { ...app.world, compatibility: '0.6' } })
 
 test.each(['shop', '*'])(
   'after a bad value in %s, a new reader has what running readers have kept',
   (scope) =>
     simulate(async (app) => {
-      const config = newest(app)
+      const config = new ConfigService(app)
       const set = (name: string, values: Record<string, string | number | boolean>) =>
         sleep(app.world, 1_000).then(() => config.set(name, values, by))
       await set('*', { pool: 1 })
@@ -34,7 +33,7 @@ test.each(['shop', '*'])(
 
 test('a new reader never starts on a version whose rollout was aborted', () =>
   simulate(async (app) => {
-    const config = newest(app)
+    const config = new ConfigService(app)
     await config.set('shop', { beta: 'off' }, by)
     await config.set('shop', { beta: true }, { ...by, release: { share: 1 } })
     await config.abort('shop', by)
@@ -43,7 +42,7 @@ test('a new reader never starts on a version whose rollout was aborted', () =>
 
 test('without a valid version that it may read, ready fails with the reason, and the reader keeps following', () =>
   simulate(async (app) => {
-    const config = newest(app)
+    const config = new ConfigService(app)
     await config.set('shop', { beta: true }, by)
     await config.set('shop', { beta: 'off' }, by)
     const store = overriding(app.store, {
@@ -52,7 +51,7 @@ test('without a valid version that it may read, ready fails with the reason, and
           ? Promise.reject(refusal('permission-denied', 'no'))
           : app.store.range(range, call),
     })
-    const reader = newest({ ...app, store }).open('shop', { schema })
+    const reader = new ConfigService({ ...app, store }).open('shop', { schema })
     await expect(reader.ready).rejects.toThrow(/shop has no version.*beta/)
     const older = new ConfigService(app).open('shop', { schema })
     await sleep(app.world, 5_000)

@@ -1,5 +1,5 @@
+import { checkOptionNames } from '../../core/contracts/call-options.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { httpUrlArgument, parseHostPort } from '../../core/contracts/address.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
@@ -37,14 +37,14 @@ const intervalMsMin = 10
 
 /** Checked, and with its defaults. Throws `invalid-argument`. */
 export function checkTiming(schedule: CheckSchedule): CheckTiming {
-  const { interval, timeout } = schedule
-  const flap = resolveAliases(schedule.flap, { maxChanges: 'changesMax' })
+  const { interval, timeout, flap } = schedule
+  checkOptionNames(flap, ['maxChanges', 'window'])
   const timing = {
     intervalMs: durationArgument('check.interval', interval ?? checkDefaults.intervalMs),
     timeoutMs: durationArgument('check.timeout', timeout ?? checkDefaults.timeoutMs),
     unhealthyAfter: count('unhealthyAfter', schedule.unhealthyAfter ?? checkDefaults.unhealthyAfter),
     healthyAfter: count('healthyAfter', schedule.healthyAfter ?? checkDefaults.healthyAfter),
-    flapChangesMax: count('flap.changesMax', flap?.changesMax ?? checkDefaults.flapChangesMax),
+    flapChangesMax: count('flap.maxChanges', flap?.maxChanges ?? checkDefaults.flapChangesMax),
     flapWindowMs: durationArgument('check.flap.window', flap?.window ?? checkDefaults.flapWindowMs),
   }
   if (timing.intervalMs < intervalMsMin) {

@@ -24,8 +24,6 @@ export interface CheckSchedule {
 export interface FlapOptions {
   /** The number of health changes allowed within `window`. Default: 4. */
   readonly maxChanges?: number
-  /** @deprecated Use `maxChanges`. */
-  readonly changesMax?: number
   /** The period over which health changes are counted. Default: `'60s'`. */
   readonly window?: Duration
 }

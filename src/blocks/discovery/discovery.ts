@@ -215,9 +215,7 @@ export class Discovery extends Service implements ServiceDirectory {
       'version',
       'maxPicksPerInstance',
       'maxFailures',
-      'picksPerInstanceMax',
       'loadFactor',
-      'failuresMax',
       'staleAfter',
       'signal',
     ])

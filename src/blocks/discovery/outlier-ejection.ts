@@ -3,7 +3,7 @@ import { FailureSpread, type RequestScope } from './failure-spread.ts'
 
 export interface OutlierEjectionOptions {
   /** Failures in a row after which an instance is ejected. A refused connection ejects at once. Default 5. */
-  readonly failuresMax: number
+  readonly maxFailures: number
   /**
    * Length of the first ejection; each one soon after another is twice as long. Default 5 s. Each is shortened by a random part, up to a fifth, so that several gateways do not send
    * their traffic back at one moment.
@@ -115,12 +115,12 @@ export class OutlierEjection {
     }
     health.failures += 1
     const isConfined = noteFailure(health, outcome === 'refused' ? undefined : scope, nowMs)
-    if (outcome === 'failure' && (isConfined || health.failures < this.#options.failuresMax)) return false
+    if (outcome === 'failure' && (isConfined || health.failures < this.#options.maxFailures)) return false
     if (health.ejectedUntilMs > nowMs || !this.#mayEject(nowMs)) return false
     health.ejections += 1
     health.ejectedUntilMs =
       nowMs + this.#lengthOf(health.ejections) * (1 - shortenedMax * this.#random.float())
-    health.failures = this.#options.failuresMax - 1
+    health.failures = this.#options.maxFailures - 1
     health.cause = cause
     return true
   }

@@ -147,7 +147,7 @@ describe('a balancer', () => {
         expect(left[pick.instance.id]).toBeUndefined()
       },
     )
-    await withBalancer(zones, { zone: 'north', picksPerInstanceMax: 1 }, (balancer) => {
+    await withBalancer(zones, { zone: 'north', maxPicksPerInstance: 1 }, (balancer) => {
       const held = Array.from({ length: 4 }, () => balancer.pick())
       const ids = held.map(({ instance }) => instance.id)
       expect(ids.slice(0, 2).toSorted()).toEqual(['n1', 'n2'])
@@ -171,7 +171,7 @@ describe('a balancer', () => {
   test('leaves an instance that fails alone for a while, and forgets that with a new registration', async () => {
     await withBalancer(
       [{ id: 'a' }, { id: 'b' }],
-      { policy: 'round-robin', failuresMax: 2 },
+      { policy: 'round-robin', maxFailures: 2 },
       async (balancer, discovery, settled) => {
         for (let i = 0; i < 4; i++) {
           const pick = balancer.pick()
@@ -204,7 +204,7 @@ describe('a balancer', () => {
   test('options that cannot be meant are refused', async () => {
     await withBed(async ({ store, world, accept }) => {
       const discovery = new Discovery({ store, world, accept })
-      const wrong = [{ policy: 'best' }, { zoneShareMin: 2 }, { loadFactor: 1 }, { picksPerInstanceMax: 0 }]
+      const wrong = [{ policy: 'best' }, { zoneShareMin: 2 }, { loadFactor: 1 }, { maxPicksPerInstance: 0 }]
       for (const options of wrong) {
         const asking = discovery.balancer('api', options as BalancerOptions)
         await expect(asking).rejects.toMatchObject({ details: { field: Object.keys(options)[0] } })

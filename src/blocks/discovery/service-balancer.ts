@@ -1,5 +1,4 @@
 import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { HashRing, hashRingDefaults } from '../../protocols/ring/hash-ring.ts'
@@ -59,8 +58,6 @@ export interface BalancerOptions {
   readonly version?: string | ((version: string) => boolean)
   /** The maximum number of calls in flight per instance. Full instances are skipped. Default: unlimited. */
   readonly maxPicksPerInstance?: number
-  /** @deprecated Use `maxPicksPerInstance`. */
-  readonly picksPerInstanceMax?: number
   /**
    * With `consistent-hash`, caps an instance's load at this multiple of its fair share. Must exceed 1.
    * Default: 1.25.
@@ -68,8 +65,6 @@ export interface BalancerOptions {
   readonly loadFactor?: number
   /** The number of consecutive failures after which an instance is temporarily ejected. Default: 5. */
   readonly maxFailures?: number
-  /** @deprecated Use `maxFailures`. */
-  readonly failuresMax?: number
 }
 
 /**
@@ -95,7 +90,7 @@ interface Candidate extends WeightedCandidate {
   latencyMs: number
 }
 
-const ejectionDefaults = { failuresMax: 5, ejectMs: 5_000, ejectMsMax: 60_000, shareMax: 0.5 } as const
+const ejectionDefaults = { maxFailures: 5, ejectMs: 5_000, ejectMsMax: 60_000, shareMax: 0.5 } as const
 
 /**
  * A client-side load balancer, created by `discovery.balancer()`. It uses the last known instances while the
@@ -119,19 +114,15 @@ export class ServiceBalancer {
   /** Instances of the preferred zone, usable or not. */
   #nearCount = 0
 
-  constructor(world: World, liveSet: LiveSet, hash: KeyHash, given: BalancerOptions) {
-    const options = resolveAliases(given, {
-      maxPicksPerInstance: 'picksPerInstanceMax',
-      maxFailures: 'failuresMax',
-    })
+  constructor(world: World, liveSet: LiveSet, hash: KeyHash, options: BalancerOptions) {
     this.service = liveSet.service
     this.#world = world
     this.#liveSet = liveSet
     this.#options = options
     this.#policy = options.policy ?? 'power-of-two'
     this.#ring = new HashRing(hash)
-    const failuresMax = options.failuresMax ?? ejectionDefaults.failuresMax
-    this.#ejection = new OutlierEjection({ ...ejectionDefaults, failuresMax }, world.random)
+    const maxFailures = options.maxFailures ?? ejectionDefaults.maxFailures
+    this.#ejection = new OutlierEjection({ ...ejectionDefaults, maxFailures }, world.random)
     this.#isHashed = this.#policy === 'consistent-hash' || this.#policy === 'ip-hash'
     this.#balancer = createBalancer(policies[this.#policy], {
       random: world.random,
@@ -248,7 +239,7 @@ export class ServiceBalancer {
   }
 
   #hasRoom({ load }: Candidate): boolean {
-    return load < (this.#options.picksPerInstanceMax ?? Number.POSITIVE_INFINITY)
+    return load < (this.#options.maxPicksPerInstance ?? Number.POSITIVE_INFINITY)
   }
 
   #pickOf(candidate: Candidate, scope: RequestScope | undefined): Picked {
@@ -298,7 +289,7 @@ export function assertBalancerOptions(options: BalancerOptions): void {
     throw invalidArgument('zoneShareMin', zoneShareMin, 'a number from 0 to 1')
   }
   if (!(loadFactor > 1)) throw invalidArgument('loadFactor', loadFactor, 'a number greater than 1')
-  for (const field of ['maxPicksPerInstance', 'maxFailures', 'picksPerInstanceMax', 'failuresMax'] as const) {
+  for (const field of ['maxPicksPerInstance', 'maxFailures'] as const) {
     wholeNumber(field, options[field] ?? 1, 1, Infinity)
   }
 }

@@ -18,7 +18,6 @@ import { HostedRegistrations, notRegistered } from './hosted-registrations.ts'
 import { serviceRange, servicesPrefix } from './instance-entry.ts'
 import { groupServices, type Lookup, type LookupOptions, matches, readRegistry } from './service-view.ts'
 import { readOrLastKnown } from '../../core/block/last-known.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 
 declare module '../../core/block/operation.ts' {
   interface Desk {
@@ -126,6 +125,11 @@ const checkBody = z
   ])
   .describe('health check that a cluster node runs against the instance')
 
+/** The HTTP API calls `flap.maxChanges` `changesMax`. */
+function checkFrom({ flap, ...check }: z.infer<typeof checkBody>) {
+  return { ...check, flap: flap && { maxChanges: flap.changesMax, window: flap.window } }
+}
+
 const registration = {
   ...place,
   address: z.string().describe('host:port'),
@@ -209,7 +213,7 @@ export const operations = {
           'permission-denied',
           'script checks are disabled on this node; start it with --checks all',
         )
-      return await hosted.register({ ...given, service }, call)
+      return await hosted.register({ ...given, service, check: given.check && checkFrom(given.check) }, call)
     },
   }),
   renew: change({
@@ -250,9 +254,9 @@ export const operations = {
     answer: z.object({ removed: z.boolean() }),
     show: ({ removed }, { name, id }) =>
       removed ? `removed ${name}/${id}\n` : `${name}/${id} was not registered\n`,
-    run: async ({ hosted, store, world }, { name: service, id }, call) => {
+    run: async ({ hosted, store }, { name: service, id }, call) => {
       const removed = await hosted.deregister({ service, id }, call)
-      if (removed || keeps(world, 'unknown-names')) return { removed }
+      if (removed) return { removed }
       throw await notRegistered(store, { service, id }, call)
     },
   }),

@@ -10,7 +10,6 @@ import type { Duration } from '../../core/base/duration.ts'
 import { checkConditions, spanOf } from '../../core/contracts/blob-arguments.ts'
 import type { BlobLocation, Blobs } from '../../core/contracts/blobs.ts'
 import { byteCount, type ByteSize } from '../../core/contracts/byte-size.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument, isAlthingError, refusal, ifError } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
@@ -186,7 +185,7 @@ export class FileService extends Service {
   async openWriter(path: string, options: OpenWriterOptions = {}): Promise<FileWriter> {
     const names = parseInnerPath('path', path)
     checkOptions(options, ['ttl', 'waitTimeout'], ['parents'])
-    const { waitTimeout, parents = !keeps(this.world, 'file-parents') } = options
+    const { waitTimeout, parents = true } = options
     const ttl = leaseTtlMs('ttl', options.ttl ?? this.#ttlMs)
     if (waitTimeout !== undefined) durationArgument('waitTimeout', waitTimeout)
     return await this.#change(options, async (signal) => {
@@ -443,7 +442,7 @@ export class FileService extends Service {
     checkData(data)
     checkOptions(options, ['ifMatch', 'ifAbsent'], ['parents'])
     checkConditions(options)
-    const { parents = !keeps(this.world, 'file-parents'), ifMatch, ifAbsent } = options
+    const { parents = true, ifMatch, ifAbsent } = options
     const write = { path: names, isAppend, parents, ifMatch, ifAbsent }
     return await this.#change(options, (signal) => this.#writes.write(write, data, signal))
   }

@@ -47,7 +47,7 @@ export type EntryInfo = FileInfo | DirectoryInfo
 export interface MakeDirectoryOptions extends FileCallOptions {
   /**
    * Creates missing parent directories, and lets `mkdir` accept an existing directory. Default: `true` for
-   * writes under `compatibility: '0.5'`, and otherwise `false`.
+   * writes, and otherwise `false`.
    */
   readonly parents?: boolean
 }

@@ -32,7 +32,7 @@ export interface RoutingOptions {
   readonly sticky?: boolean
   /**
    * With `consistent-hash` and `ip-hash`, no instance is given more than this multiple of its share of the
-   * sessions (> 1). With `compatibility: '0.5'`, sessions also move to a new or restarted instance until it has
+   * sessions (> 1). Sessions also move to a new or restarted instance until it has
    * its share. Default: no bound.
    */
   readonly loadFactor?: number
@@ -46,8 +46,6 @@ export interface RoutingOptions {
   readonly trustedProxies?: readonly string[]
   /** The maximum number of attempts per request, including the first, from 1 to 10. Default: 3. */
   readonly maxAttempts?: number
-  /** @deprecated Use `maxAttempts`. */
-  readonly attemptsMax?: number
   /**
    * The retry budget: the allowed ratio of retries to requests, which keeps retries from worsening an outage.
    * Default: 0.2.
@@ -57,36 +55,22 @@ export interface RoutingOptions {
   readonly retriesPerSecondMin?: number
   /** The number of consecutive failures after which an instance is temporarily ejected. Default: 5. */
   readonly maxFailures?: number
-  /** @deprecated Use `maxFailures`. */
-  readonly failuresMax?: number
   /** How long a failing instance is first ejected. Default: `'5s'`. */
   readonly ejectFor?: Duration
   /** The longest ejection of an instance that keeps failing. Default: `'60s'`. */
   readonly maxEjectFor?: Duration
-  /** @deprecated Use `maxEjectFor`. */
-  readonly ejectForMax?: Duration
   /** The largest fraction of instances that outlier detection ejects at once. Default: 0.5. */
   readonly maxEjectShare?: number
-  /** @deprecated Use `maxEjectShare`. */
-  readonly ejectShareMax?: number
   /** The maximum number of sticky sessions to track. Default: 200,000. */
   readonly maxSessions?: number
-  /** @deprecated Use `maxSessions`. */
-  readonly sessionsMax?: number
   /** How long an idle sticky session is remembered. Default: `'10m'`. */
   readonly sessionIdle?: Duration
   /** The maximum number of requests in flight per service. Further ones get 503. Default: 10,000. */
   readonly maxRequests?: number
-  /** @deprecated Use `maxRequests`. */
-  readonly requestsMax?: number
   /** The maximum number of requests in flight per instance. Full instances are skipped. Default: 2,000. */
   readonly maxRequestsPerInstance?: number
-  /** @deprecated Use `maxRequestsPerInstance`. */
-  readonly requestsPerInstanceMax?: number
   /** The maximum number of open WebSockets per service. Further ones get 503. Default: 50,000. */
   readonly maxTunnels?: number
-  /** @deprecated Use `maxTunnels`. */
-  readonly tunnelsMax?: number
   /**
    * Ramps up new sessions on a new or recovered instance over this time, such as `'30s'`. Default: 0 (off).
    */
@@ -123,8 +107,6 @@ export interface RoutingOptions {
    * 429. Default: unlimited.
    */
   readonly maxClientRequests?: number
-  /** @deprecated Use `maxClientRequests`. */
-  readonly clientRequestsMax?: number
   /** The rate limit per client. Further requests get 429. Default: unlimited. */
   readonly clientRequestsPerSecond?: number
   /**
@@ -134,11 +116,9 @@ export interface RoutingOptions {
   readonly clientBurst?: number
   /** The maximum number of open WebSockets per client. Further ones get 429. Default: unlimited. */
   readonly maxClientTunnels?: number
-  /** @deprecated Use `maxClientTunnels`. */
-  readonly clientTunnelsMax?: number
   /**
-   * Identifies anonymous clients by a signed cookie, which also records their instance. With
-   * `compatibility: '0.5'`, every client gets one, and it outranks headers and tokens. Default: anonymous clients
+   * Identifies anonymous clients by a signed cookie, which also records their instance. With sticky
+   * sessions, every client gets one, and it outranks headers and tokens. Default: anonymous clients
    * are identified by address.
    */
   readonly cookie?: StickyCookieOptions
@@ -156,35 +136,22 @@ export const gatewayDefaults = {
   balancer: 'consistent-hash',
   userHeader: 'x-user-id',
   deviceHeader: 'x-device-id',
-  attemptsMax: 3,
+  maxAttempts: 3,
   retryRatio: 0.2,
   retriesPerSecondMin: 5,
-  failuresMax: 5,
+  maxFailures: 5,
   ejectFor: '5s',
-  ejectForMax: '60s',
-  ejectShareMax: 0.5,
-  sessionsMax: 200_000,
+  maxEjectFor: '60s',
+  maxEjectShare: 0.5,
+  maxSessions: 200_000,
   sessionIdle: '10m',
-  requestsMax: 10_000,
-  requestsPerInstanceMax: 2_000,
-  tunnelsMax: 50_000,
+  maxRequests: 10_000,
+  maxRequestsPerInstance: 2_000,
+  maxTunnels: 50_000,
   slowStart: 0,
   priority: 'normal',
   routeHeaders: 'node',
 } as const satisfies RoutingOptions
-
-export const routingAliases = {
-  maxAttempts: 'attemptsMax',
-  maxFailures: 'failuresMax',
-  maxEjectFor: 'ejectForMax',
-  maxEjectShare: 'ejectShareMax',
-  maxSessions: 'sessionsMax',
-  maxRequests: 'requestsMax',
-  maxRequestsPerInstance: 'requestsPerInstanceMax',
-  maxTunnels: 'tunnelsMax',
-  maxClientRequests: 'clientRequestsMax',
-  maxClientTunnels: 'clientTunnelsMax',
-} as const
 
 /** Options as checked and completed. */
 export interface RoutingConfig {
@@ -193,11 +160,11 @@ export interface RoutingConfig {
   readonly loadFactor: number | undefined
   readonly identity: ClientIdentityOptions
   readonly userOf: ((request: ProxyRequest) => string | undefined) | undefined
-  readonly attemptsMax: number
+  readonly maxAttempts: number
   readonly retryBudget: RetryBudgetOptions
   readonly ejection: OutlierEjectionOptions
   readonly sessions: SessionTableOptions
-  readonly requestsPerInstanceMax: number
+  readonly maxRequestsPerInstance: number
   readonly slowStartMs: number
   readonly hangAfterMs: number | undefined
   readonly hedgeAfter: HedgeAfter | undefined
@@ -232,22 +199,22 @@ export function parseRoutingOptions(options: RoutingOptions): RoutingConfig {
       deviceHeader: fieldName('deviceHeader', given.deviceHeader),
       trustedProxies,
     },
-    attemptsMax: wholeNumber('attemptsMax', given.attemptsMax, 1, 10),
+    maxAttempts: wholeNumber('maxAttempts', given.maxAttempts, 1, 10),
     retryBudget: {
       ratio: numberWithin('retryRatio', given.retryRatio, 0, 1),
       perSecondMin: numberWithin('retriesPerSecondMin', given.retriesPerSecondMin, 0, 1_000),
     },
     ejection: {
-      failuresMax: wholeNumber('failuresMax', given.failuresMax, 1, 1_000),
+      maxFailures: wholeNumber('maxFailures', given.maxFailures, 1, 1_000),
       ejectMs: milliseconds('ejectFor', given.ejectFor),
-      ejectMsMax: milliseconds('ejectForMax', given.ejectForMax),
-      shareMax: numberWithin('ejectShareMax', given.ejectShareMax, 0, 1),
+      ejectMsMax: milliseconds('maxEjectFor', given.maxEjectFor),
+      shareMax: numberWithin('maxEjectShare', given.maxEjectShare, 0, 1),
     },
     sessions: {
-      sessionsMax: wholeNumber('sessionsMax', given.sessionsMax, 1, 10_000_000),
+      maxSessions: wholeNumber('maxSessions', given.maxSessions, 1, 10_000_000),
       idleMs,
     },
-    requestsPerInstanceMax: wholeNumber('requestsPerInstanceMax', given.requestsPerInstanceMax, 1, 1_000_000),
+    maxRequestsPerInstance: wholeNumber('maxRequestsPerInstance', given.maxRequestsPerInstance, 1, 1_000_000),
     slowStartMs: durationArgument('slowStart', given.slowStart),
     hangAfterMs: hangAfter === undefined ? undefined : milliseconds('hangAfter', hangAfter),
     hedgeAfter:
@@ -266,7 +233,7 @@ export function isHashed(balancer: BalancerName): boolean {
 
 function parseAdmission(
   options: RoutingOptions,
-  given: Required<Pick<RoutingOptions, 'priority' | 'requestsMax' | 'tunnelsMax'>>,
+  given: Required<Pick<RoutingOptions, 'priority' | 'maxRequests' | 'maxTunnels'>>,
   trustedProxies: IpNetworks,
 ): AdmissionOptions {
   const { priorityHeader, latencyTarget, clientRequestsPerSecond } = options
@@ -281,13 +248,13 @@ function parseAdmission(
     priorityOf: options.priorityOf,
     trustedProxies,
     latencyTargetMs: latencyTarget === undefined ? undefined : milliseconds('latencyTarget', latencyTarget),
-    requestsMax: wholeNumber('requestsMax', given.requestsMax, 1, 1_000_000),
-    tunnelsMax: wholeNumber('tunnelsMax', given.tunnelsMax, 0, 1_000_000),
+    maxRequests: wholeNumber('maxRequests', given.maxRequests, 1, 1_000_000),
+    maxTunnels: wholeNumber('maxTunnels', given.maxTunnels, 0, 1_000_000),
     clients: {
-      requestsMax: boundOf('clientRequestsMax', options.clientRequestsMax, 1),
+      maxRequests: boundOf('maxClientRequests', options.maxClientRequests, 1),
       requestsPerSecond: perSecond,
       burst: boundOf('clientBurst', options.clientBurst, 1) ?? Math.max(1, Math.ceil(perSecond ?? 1)),
-      tunnelsMax: boundOf('clientTunnelsMax', options.clientTunnelsMax, 0),
+      maxTunnels: boundOf('maxClientTunnels', options.maxClientTunnels, 0),
     },
   }
 }

@@ -176,12 +176,12 @@ test('services that stay keep their sessions, and wrong rules change nothing', a
   await ask(gateway, '/orders/1', { 'x-user-id': '42' })
   const why = (): unknown => gateway.why({ userId: '42', path: '/orders' }).route
   expect(why()).toMatchObject({ reason: 'session' })
-  gateway.setRoutes([{ service: 'orders', path: '/orders', requestsMax: 50 }])
+  gateway.setRoutes([{ service: 'orders', path: '/orders', maxRequests: 50 }])
   expect(why()).toMatchObject({ reason: 'session' })
   const wrong: readonly (readonly [string, readonly GatewayRule[]])[] = [
     ['routes[0].service is missing', [{ path: '/' } as unknown as GatewayRule]],
     ['"servce"', [{ service: 'a', servce: 'b' } as GatewayRule]],
-    ['requestsMax', [{ service: 'orders', requestsMax: 0 }]],
+    ['maxRequests', [{ service: 'orders', maxRequests: 0 }]],
     [
       'routes[1].balancer',
       [

@@ -2,7 +2,7 @@ import { RequestGate } from '../../core/admission/request-gate.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { ProxyExchange, ProxyHandler, ProxyRequest } from '../../core/contracts/http.ts'
 import { settledWithin } from '../../core/contracts/waiting.ts'
-import type { Clock, Logger, Random, Timers, World } from '../../core/contracts/world.ts'
+import type { Clock, Logger, Random, Timers } from '../../core/contracts/world.ts'
 import type { LiveSet, ServiceDirectory } from '../discovery/discovery-types.ts'
 import type { ResilienceService } from '../resilience/resilience-service.ts'
 import type { KeyHash } from '../../protocols/ring/key-hash.ts'
@@ -19,7 +19,7 @@ import type { RuleMatch } from './rules/rule-table.ts'
 import { SessionSharing, type SessionSharingOptions } from './balancing/session-sharing.ts'
 import { type Refusal, unroutedExchange } from './requests/unrouted-exchange.ts'
 
-export interface GatewayParts extends Pick<World, 'compatibility'> {
+export interface GatewayParts {
   readonly clock: Clock
   readonly random: Random
   readonly timers: Timers | undefined
@@ -115,7 +115,7 @@ export class GatewayServices implements ProxyHandler {
   }
 
   #start(service: string, liveSet: LiveSet, config: RoutingConfig): void {
-    const { clock, random, logger, hash, recent, timers, compatibility } = this.#parts
+    const { clock, random, logger, hash, recent, timers } = this.#parts
     const { sharing: through, resilience } = this.#parts
     const sharing = through && new SessionSharing({ ...through, service, idleMs: config.sessions.idleMs })
     const places = sharing?.places
@@ -125,7 +125,6 @@ export class GatewayServices implements ProxyHandler {
       nowMs: clock.monotonicMs(),
       places,
       manage: resilience && ((rules) => resilience().limit(`gateway ${service}`, rules)),
-      compatibility,
     })
     const counters = new GatewayCounters(this.counters)
     const gate =

@@ -4,15 +4,14 @@ import type { AddressInfo } from 'node:net'
 import { Server } from 'socket.io'
 import { io } from 'socket.io-client'
 import { expect, onTestFinished, test } from 'vitest'
-import type { Compatibility } from '../../core/contracts/world.ts'
 import { shutdown } from '../../frameworks/shutdown/shutdown.ts'
 import { open } from '../althing.ts'
 import { NodeHttpProxyHost } from './adapters/http-proxy.ts'
 import { GivenLiveSet, instanceOf } from './balancing/given-live-set.ts'
 import { createGateway } from './gateway.ts'
 
-async function worker(id: string, compatibility: Compatibility, grace: string) {
-  const althing = await open('memory:', { compatibility })
+async function worker(id: string, grace: string) {
+  const althing = await open('memory:')
   const server = createServer((_, response) => response.end(id)).listen(0, '127.0.0.1')
   const stop = shutdown({ althing, servers: [server], signals: [], grace })
   const sockets = new Server(server)
@@ -28,11 +27,8 @@ async function worker(id: string, compatibility: Compatibility, grace: string) {
 }
 
 /** A polling client on `old`, which has just begun to shut down. */
-async function deploy(compatibility: Compatibility, grace = '100s') {
-  const [old, next] = await Promise.all([
-    worker('old', compatibility, grace),
-    worker('next', compatibility, grace),
-  ])
+async function deploy(grace = '100s') {
+  const [old, next] = await Promise.all([worker('old', grace), worker('next', grace)])
   const liveSet = new GivenLiveSet()
   liveSet.set([old.instance])
   const gateway = await createGateway(
@@ -51,7 +47,7 @@ async function deploy(compatibility: Compatibility, grace = '100s') {
 }
 
 test('a draining worker serves its polling client until that leaves', async () => {
-  const { client, stopped, url } = await deploy('0.5')
+  const { client, stopped, url } = await deploy()
   for (let i = 0; i < 10; i++) {
     expect(await client.emitWithAck('who')).toBe('old')
     expect(await (await fetch(url)).text()).toBe('old')
@@ -62,13 +58,8 @@ test('a draining worker serves its polling client until that leaves', async () =
 })
 
 test('a client that stays is sent on within the grace period', { tags: 'long' }, async () => {
-  const { client, stopped } = await deploy('0.5', '10s')
+  const { client, stopped } = await deploy('10s')
   await new Promise<void>((resolve) => client.once('connect', resolve))
   expect(await client.emitWithAck('who')).toBe('next')
   expect(await stopped).toEqual({ problems: [] })
-})
-
-test('before 0.5, the next message is lost', async () => {
-  const { client } = await deploy('0.4')
-  await expect(client.emitWithAck('who')).rejects.toThrow('disconnected')
 })

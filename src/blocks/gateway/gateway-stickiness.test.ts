@@ -159,7 +159,7 @@ test('a client past its rate gets 429 and the time to come back, and why tells t
 test('requests under way are counted until they end', async () => {
   const waiting: (() => void)[] = []
   const liveSet = await instances(1, (_request, response) => void waiting.push(() => response.end('ok')))
-  const gateway = await gatewayTo(liveSet, { clientRequestsMax: 1 })
+  const gateway = await gatewayTo(liveSet, { maxClientRequests: 1 })
   for (let i = 0; i < 3; i++) {
     const first = get(gateway)
     await expect.poll(() => waiting.length).toBe(1)

@@ -150,7 +150,7 @@ describe('retries', () => {
 
   test('no reply in time is told as such and not waited for again', async () => {
     const never: RequestListener = () => {}
-    const { gateway, url } = await gatewayBefore([never, never], { limits: { replyTimeoutMs: 100 } })
+    const { gateway, url } = await gatewayBefore([never, never], { limits: { replyTimeout: 100 } })
     expect(await send(url, 'GET')).toMatchObject({ status: 504, body: { error: { code: 'timeout' } } })
     expect(gateway.metrics()).toMatchObject({ retries: 0, failures: { timeout: 1 } })
   })
@@ -181,7 +181,7 @@ describe('refusals', () => {
       arrived.resolve()
       void release.promise.then(() => response.end('slow'))
     }
-    const { gateway, url } = await gatewayBefore([slow], { requestsMax: 1 })
+    const { gateway, url } = await gatewayBefore([slow], { maxRequests: 1 })
     const first = send(url, 'GET')
     await arrived.promise
     expect(await send(url, 'GET')).toMatchObject({ status: 503, body: { error: { code: 'overloaded' } } })

@@ -1,5 +1,4 @@
 import { settledWithin } from '../../core/contracts/waiting.ts'
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
@@ -19,12 +18,7 @@ import { registryName } from '../discovery/instance-entry.ts'
 import { createKeyHash } from '../../protocols/ring/key-hash.ts'
 import { type ClientIdentity, identifyClient } from './clients/client-identity.ts'
 import type { GatewayMetrics } from './gateway-metrics.ts'
-import {
-  parseRoutingOptions,
-  routingAliases,
-  type RoutingConfig,
-  type RoutingOptions,
-} from './gateway-options.ts'
+import { parseRoutingOptions, type RoutingConfig, type RoutingOptions } from './gateway-options.ts'
 import { type GatewayPlan, gatewayPlan } from './rules/gateway-plan.ts'
 import type { InstanceView, Route } from './balancing/gateway-policy.ts'
 import type { GatewayRule } from './rules/gateway-rule.ts'
@@ -33,12 +27,11 @@ import { type GatewayParts, GatewayServices } from './gateway-services.ts'
 import { RecentRoutes, type RequestExplanation, type RouteRecord } from './requests/recent-routes.ts'
 import { RequestIds } from './clients/request-ids.ts'
 import { checkOptionNames } from '../../core/contracts/call-options.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
+import { withCurrentRuleNames } from './migrations/rule-names.ts'
 import { openedStores } from '../../core/block/opened-store.ts'
 
 export interface GatewayDependencies {
-  readonly world: Pick<World, 'clock' | 'random' | 'logger' | 'compatibility'> &
-    Partial<Pick<World, 'timers'>>
+  readonly world: Pick<World, 'clock' | 'random' | 'logger'> & Partial<Pick<World, 'timers'>>
   /** The HTTP transport. Use `new NodeHttpProxyHost()` outside the simulator. */
   readonly http: HttpProxyHost
   /** The source of service instances, usually `althing.discovery`. */
@@ -70,13 +63,11 @@ export interface GatewayOptions extends RoutingOptions {
   /** The address to listen on, as `host:port`. Port 0 picks a free port. */
   readonly listen: string
   /** Size limits and timeouts for connections, requests and responses. */
-  readonly limits?: Omit<HttpProxyOptions, 'address' | 'tls' | 'compatibility'>
+  readonly limits?: Omit<HttpProxyOptions, 'address' | 'tls'>
   /** Enables HTTPS with HTTP/2 and HTTP/1.1. Default: unencrypted HTTP/1.1. */
   readonly tls?: ServerTls
   /** How many routes {@link Gateway.recentRoutes} remembers: 0..10,000. Default 256. */
   readonly maxRecentRoutes?: number
-  /** @deprecated Use `maxRecentRoutes`. */
-  readonly recentRoutesMax?: number
 }
 
 /** Options of a gateway for several services. They apply to all services unless a rule overrides them. */
@@ -171,7 +162,7 @@ const optionNames = [
   'listen',
   'limits',
   'tls',
-  'recentRoutesMax',
+  'maxRecentRoutes',
   'trustedProxies',
   'cookie',
   'token',
@@ -184,11 +175,10 @@ const optionNames = [
 /** The public `createGateway` of adapters/node-gateway.ts, on any transport. */
 export async function createGateway(
   dependencies: GatewayDependencies,
-  given: GatewayOptions | RoutedGatewayOptions,
+  options: GatewayOptions | RoutedGatewayOptions,
 ): Promise<Gateway> {
-  const options = resolveAliases(given, { ...routingAliases, maxRecentRoutes: 'recentRoutesMax' })
   checkOptionNames(options, optionNames)
-  const recentRoutesMax = wholeNumber('recentRoutesMax', options.recentRoutesMax ?? 256, 0, 10_000)
+  const maxRecentRoutes = wholeNumber('maxRecentRoutes', options.maxRecentRoutes ?? 256, 0, 10_000)
   const config = parseRoutingOptions(options)
   const { service, routes } = options as Partial<GatewayOptions & RoutedGatewayOptions>
   if ((service === undefined) === (routes === undefined))
@@ -198,19 +188,19 @@ export async function createGateway(
     : (routes ?? [{ service: registryName('service', service ?? '') }])
   // Bad rules fail before the port is opened.
   if (rules !== undefined) planOf(rules, options)
-  const { clock, random, logger, timers, compatibility } = dependencies.world
+  const { clock, random, logger, timers } = dependencies.world
   const { store, directory } = dependencies
   if (store !== undefined && timers === undefined)
     throw invalidArgument('world.timers', timers, 'provided when store is set')
   const sharing = store && timers && { store, world: { clock, random, logger, timers } }
   const ids = new RequestIds(random, config.identity.trustedProxies)
-  const recent = new RecentRoutes(recentRoutesMax)
+  const recent = new RecentRoutes(maxRecentRoutes)
   const hash = await createKeyHash()
-  const parts = { clock, random, logger, timers, hash, directory, recent, ids, sharing, compatibility }
-  const resilience = managingLimits(dependencies.world, store)
+  const parts = { clock, random, logger, timers, hash, directory, recent, ids, sharing }
+  const resilience = managingLimits(store)
   const services = new GatewayServices({ ...parts, resilience }, (addresses) => server.retain(addresses))
   const { listen: address, tls } = options
-  const proxyOptions = { ...options.limits, address, compatibility, ...(tls === undefined ? {} : { tls }) }
+  const proxyOptions = { ...options.limits, address, ...(tls === undefined ? {} : { tls }) }
   const server = await dependencies.http.listen(proxyOptions, services)
   const gateway = new RunningGateway(parts, options, config, services, server)
   try {
@@ -324,7 +314,7 @@ class RunningGateway implements Gateway {
       }
       isLackTold = false
       try {
-        this.setRoutes(routes as readonly GatewayRule[])
+        this.setRoutes(withCurrentRuleNames(routes) as readonly GatewayRule[])
       } catch (error) {
         logger.log('error', 'the new gateway rules are invalid; keeping the last valid ones', {
           error: errorText(error),
@@ -393,10 +383,7 @@ function withIds(
 }
 
 /** A gateway's role does not cover the keys through which operators reach a limit. */
-function managingLimits(
-  world: Pick<World, 'compatibility'>,
-  store: Store | undefined,
-): GatewayParts['resilience'] {
-  if (store === undefined || store.hasRole === true || keeps(world, 'local-limits')) return undefined
+function managingLimits(store: Store | undefined): GatewayParts['resilience'] {
+  if (store === undefined || store.hasRole === true) return undefined
   return (openedStores.get(store)?.parts as Pick<GatewayParts, 'resilience'> | undefined)?.resilience
 }

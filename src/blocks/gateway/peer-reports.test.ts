@@ -154,7 +154,7 @@ test('hundreds of event streams at one instance do not hold up other requests', 
 
 test('the wait for a free connection ends with the time for a reply', async () => {
   const timers = new HandTimers()
-  const options = { limits: { instanceConnectionsMax: 1 }, attemptsMax: 1 }
+  const options = { limits: { maxInstanceConnections: 1 }, maxAttempts: 1 }
   const gateway = await gatewayTo(await upstream(streamsForEver), options, timers)
   await statusAt(gateway)
   const waiting = statusAt(gateway)
@@ -189,7 +189,7 @@ test('a connection serves further requests after a large upload', async () => {
 })
 
 test.each([
-  [{ limits: { replyTimeoutMs: '5s' } }, 'replyTimeoutMs'],
+  [{ limits: { replyTimeout: 'soon' } }, 'limits.replyTimeout'],
   [{ trustedProxies: true }, 'trustedProxies'],
   [{ cookie: { secrets: ['sixteen bytes or more'], domain: 'shop' } }, 'domain'],
   [{ token: { secrets: ['sixteen bytes or more'], aud: 'shop' } }, 'aud'],

@@ -3,7 +3,7 @@ import { timingOf } from './generator-timing.ts'
 
 test.each([
   { maxClockBack: '2s', maxSpin: 0 },
-  { clockBackMax: '2s', spinMax: 0 },
+  { maxClockBack: '2s', maxSpin: 0 },
 ] as const)('%j sets the limits', (options) => {
   expect(timingOf(options)).toMatchObject({ clockBackMaxMs: 2_000, spinMaxMs: 0 })
 })

@@ -1,4 +1,3 @@
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { OnClockBack } from '../../protocols/snowflake/sequence.ts'
@@ -13,24 +12,21 @@ export interface GeneratorTiming {
   readonly spinMaxMs: number
 }
 
-export const timingAliases = { maxClockBack: 'clockBackMax', maxSpin: 'spinMax' } as const
-
-export function timingOf(given: SnowflakeTimeOptions): GeneratorTiming {
-  const options = resolveAliases(given, timingAliases)
+export function timingOf(options: SnowflakeTimeOptions): GeneratorTiming {
   const onClockBack = options.onClockBack ?? snowflakeDefaults.onClockBack
   if (!['wait', 'borrow', 'throw'].includes(onClockBack))
     throw invalidArgument('onClockBack', onClockBack, "'wait', 'borrow' or 'throw'")
-  const clockBackMaxMs = bounded('clockBackMax', options, 1, 600_000)
+  const clockBackMaxMs = bounded('maxClockBack', options, 1, 600_000)
   return {
     onClockBack,
     clockBackMaxMs,
     maxAheadMs: onClockBack === 'borrow' ? clockBackMaxMs : bounded('maxAhead', options, 0, 1_000),
     reserveMs: bounded('reserve', options, 50, 3_600_000),
-    spinMaxMs: bounded('spinMax', options, 0, 1_000),
+    spinMaxMs: bounded('maxSpin', options, 0, 1_000),
   }
 }
 
-type TimeField = 'clockBackMax' | 'maxAhead' | 'reserve' | 'spinMax'
+type TimeField = 'maxClockBack' | 'maxAhead' | 'reserve' | 'maxSpin'
 
 function bounded(field: TimeField, options: SnowflakeTimeOptions, min: number, max: number): number {
   const given = options[field] ?? snowflakeDefaults[field]

@@ -1,4 +1,3 @@
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
@@ -11,7 +10,7 @@ import { explainIdIn, type IdExplanation, layoutConflict } from './explain-id.ts
 import { FixedWorker } from './fixed-worker.ts'
 import { LeasedWorkers } from './leased-workers.ts'
 import { SegmentIds, type SegmentOptions } from './segment-ids.ts'
-import { timingAliases, timingOf } from './generator-timing.ts'
+import { timingOf } from './generator-timing.ts'
 import { TenuredGenerator } from './snowflake-generator.ts'
 import {
   type SnowflakeGenerator,
@@ -34,11 +33,9 @@ export interface IdServiceOptions extends ServiceOptions {
    * The maximum number of open generators and segments. Opening more throws `overloaded`. Default: 10,000.
    */
   readonly maxOpen?: number
-  /** @deprecated Use `maxOpen`. */
-  readonly openMax?: number
 }
 
-const openMaxDefault = 10_000
+const defaultMaxOpen = 10_000
 const layoutTriesMax = 8
 
 /** Generates Snowflake IDs, sequential numbers, UUIDs and ULIDs. Available as `althing.ids`. */
@@ -53,14 +50,13 @@ export class IdService extends Service {
    */
   readonly uuids: Uuids
   readonly #label: string
-  readonly #openMax: number
+  readonly #maxOpen: number
   #opening = 0
 
   constructor(options: IdServiceOptions) {
     super('ids', idRequirements, options)
     this.#label = shortText('label', options.label, 256) ?? 'unnamed'
-    const { openMax } = resolveAliases(options, { maxOpen: 'openMax' })
-    this.#openMax = wholeNumber('openMax', openMax ?? openMaxDefault, 1, 1_000_000)
+    this.#maxOpen = wholeNumber('maxOpen', options.maxOpen ?? defaultMaxOpen, 1, 1_000_000)
     this.uuids = new Uuids(options.world)
   }
 
@@ -77,14 +73,8 @@ export class IdService extends Service {
    * ```
    */
   async snowflake(namespace = 'default', options: SnowflakeOptions = {}): Promise<SnowflakeGenerator> {
-    checkOptionNames(options, [
-      'datacentre',
-      'layout',
-      'label',
-      'signal',
-      ...Object.keys({ ...timingAliases, ...snowflakeDefaults }),
-    ])
-    const layout = givenLayout(this.world, options.layout)
+    checkOptionNames(options, ['datacentre', 'layout', 'label', 'signal', ...Object.keys(snowflakeDefaults)])
+    const layout = givenLayout(options.layout)
     const timing = timingOf(options)
     const datacentre = wholeNumber('datacentre', options.datacentre ?? 0, 0, 2 ** layout.datacentreBits - 1)
     const ttlMs = leaseTtlMs('ttl', options.ttl ?? snowflakeDefaults.ttl)
@@ -144,10 +134,10 @@ export class IdService extends Service {
 
   #admit(): void {
     this.assertOpen()
-    if (this.held.size + this.#opening >= this.#openMax) {
+    if (this.held.size + this.#opening >= this.#maxOpen) {
       throw refusal(
         'overloaded',
-        `the limit of ${this.#openMax} open ID generators (maxOpen) is reached; close some first`,
+        `the limit of ${this.#maxOpen} open ID generators (maxOpen) is reached; close some first`,
       )
     }
   }
@@ -227,10 +217,10 @@ export async function openFixedSnowflake(options: FixedSnowflakeOptions): Promis
     'datacentre',
     'layout',
     'directory',
-    ...Object.keys({ ...timingAliases, ...snowflakeDefaults }),
+    ...Object.keys(snowflakeDefaults),
   ])
   const { world, directory } = options
-  const layout = givenLayout(world, options.layout)
+  const layout = givenLayout(options.layout)
   const datacentre = wholeNumber('datacentre', options.datacentre ?? 0, 0, 2 ** layout.datacentreBits - 1)
   const worker = wholeNumber('worker', options.worker, 0, 2 ** layout.workerBits - 1)
   if (directory === '') throw invalidArgument('directory', directory, 'the path of a folder')
@@ -238,7 +228,7 @@ export async function openFixedSnowflake(options: FixedSnowflakeOptions): Promis
   return await TenuredGenerator.open({ world, source, layout, datacentre, timing: timingOf(options) })
 }
 
-function givenLayout(world: World, layout: Partial<SnowflakeLayout> = {}): SnowflakeLayout {
+function givenLayout(layout: Partial<SnowflakeLayout> = {}): SnowflakeLayout {
   checkOptionNames(layout, Object.keys(defaultLayout))
   return layoutOf(layout)
 }

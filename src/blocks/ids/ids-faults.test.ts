@@ -49,7 +49,7 @@ class Given {
 async function generate(bed: TestBed, name: string, { store, world }: App, given: Given): Promise<void> {
   const service = new IdService({ store, world })
   const policies = ['wait', 'borrow', 'throw'] as const
-  const segment = service.segment('tag', { step: 5, stepMax: 40 })
+  const segment = service.segment('tag', { step: 5, maxStepSize: 40 })
   for (;;) {
     try {
       const onClockBack = policies[world.random.integer(0, 2)] ?? 'wait'
@@ -58,7 +58,7 @@ async function generate(bed: TestBed, name: string, { store, world }: App, given
         ttl: '2s',
         reserve: '400ms',
         onClockBack,
-        spinMax: 0,
+        maxSpin: 0,
       })
       const order = `${name}/${world.random.integer(0, 1e12)}`
       for (let burst = world.random.integer(5, 60); burst > 0; burst--) {

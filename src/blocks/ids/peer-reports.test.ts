@@ -61,7 +61,7 @@ test('a generator without a store that starts over within a millisecond repeats 
 // Leaf#143
 test('far more callers than a block has ids are all served', () =>
   simulate(async (app) => {
-    const segment = new IdService(app).segment('a', { step: 5, stepMax: 5 })
+    const segment = new IdService(app).segment('a', { step: 5, maxStepSize: 5 })
     const ids = await Promise.all(Array.from({ length: 300 }, () => segment.nextAsync()))
     expect(new Set(ids).size).toBe(300)
   }))

@@ -34,7 +34,7 @@ describe('segment ids', () => {
         bed.spawn(name, async (other) => {
           const service = serviceOf(other)
           for (const tag of ['orders', 'bills', 'a/b']) {
-            const ids = service.segment(tag, { step: 7, stepMax: 50 })
+            const ids = service.segment(tag, { step: 7, maxStepSize: 50 })
             for (let i = 0; i < 200; i++) given.push(`${tag} ${await ids.nextAsync({ timeout: '30s' })}`)
           }
           await service.close()
@@ -66,7 +66,7 @@ describe('segment ids', () => {
   test('blocks grow while they are used up fast', async () => {
     await withBed(async (app) => {
       const service = serviceOf(app)
-      const ids = service.segment('orders', { step: 10, stepMax: 45 })
+      const ids = service.segment('orders', { step: 10, maxStepSize: 45 })
       for (let i = 0; i < 300; i++) await ids.nextAsync()
       expect(ids.step).toBe(45)
       await service.close()
@@ -76,7 +76,7 @@ describe('segment ids', () => {
   test('past 2^53 they are exact as bigint and refused as number, and end before 2^63', async () => {
     await withBed(async (app) => {
       const service = serviceOf(app)
-      const ids = service.segment('orders', { step: 2, stepMax: 2, start: 2 ** 53 - 1 })
+      const ids = service.segment('orders', { step: 2, maxStepSize: 2, start: 2 ** 53 - 1 })
       expect(await ids.nextAsync()).toBe(2n ** 53n - 1n)
       expect(ids.next()).toBe(2n ** 53n)
       await ids.nextAsync()
@@ -122,7 +122,7 @@ describe('segment ids', () => {
       await expect(service.segment('orders').nextAsync()).rejects.toMatchObject({ code: 'corrupt' })
       const wrong = [
         [{ step: 0 }, 'step'],
-        [{ step: 100, stepMax: 99 }, 'stepMax'],
+        [{ step: 100, maxStepSize: 99 }, 'maxStepSize'],
         [{ start: 2 ** 53 }, 'start'],
         [{ start: -1n }, 'start'],
       ] as const

@@ -1,6 +1,5 @@
 import { detached } from '../../core/base/async-context.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
@@ -20,8 +19,6 @@ export interface SegmentOptions {
   readonly step?: number
   /** The maximum number of IDs reserved at a time. Default: 1,000,000, or `step` if that is larger. */
   readonly maxStepSize?: number
-  /** @deprecated Use `maxStepSize`. */
-  readonly stepMax?: number
   /** The first ID of a new sequence. It is ignored if the sequence exists. Default: 1. */
   readonly start?: bigint | number
 }
@@ -35,7 +32,7 @@ export interface NextSegmentIdOptions {
 }
 
 /** The default options of number sequences. */
-export const segmentDefaults = { step: 1_000, stepMax: 1_000_000, start: 1n, timeout: '5s' } as const
+export const segmentDefaults = { step: 1_000, maxStepSize: 1_000_000, start: 1n, timeout: '5s' } as const
 
 const stepBound = 10_000_000
 const retryMsMin = 20
@@ -71,16 +68,15 @@ export class SegmentIds {
   /** What the store held last, as far as is known: so that one transaction is enough. */
   #known: { readonly revision: number; readonly next: bigint } = { revision: 0, next: 0n }
 
-  constructor(parts: SegmentParts, tag: string, given: SegmentOptions = {}) {
-    const options = resolveAliases(given, { maxStepSize: 'stepMax' })
+  constructor(parts: SegmentParts, tag: string, options: SegmentOptions = {}) {
     checkOptionNames(options, Object.keys(segmentDefaults))
     this.#parts = parts
     this.tag = tag
     this.#key = `/althing/ids/segments/${keySegment('tag', tag)}`
     const min = wholeNumber('step', options.step ?? segmentDefaults.step, 1, stepBound)
     const max = wholeNumber(
-      'stepMax',
-      options.stepMax ?? Math.max(min, segmentDefaults.stepMax),
+      'maxStepSize',
+      options.maxStepSize ?? Math.max(min, segmentDefaults.maxStepSize),
       min,
       stepBound,
     )

@@ -13,8 +13,6 @@ export interface SnowflakeTimeOptions {
   readonly onClockBack?: OnClockBack
   /** The largest backward clock step to tolerate, from 1 ms to 10 minutes. Default: 5 s. */
   readonly maxClockBack?: Duration
-  /** @deprecated Use `maxClockBack`. */
-  readonly clockBackMax?: Duration
   /**
    * How far timestamps may run ahead of the clock in a burst, from 0 to 1 s. Default: 10 ms. With
    * `onClockBack: 'borrow'`, `maxClockBack` applies instead.
@@ -28,8 +26,6 @@ export interface SnowflakeTimeOptions {
   readonly reserve?: Duration
   /** How long `next()` may block the event loop to wait for the clock, from 0 to 1 s. Default: 20 ms. */
   readonly maxSpin?: Duration
-  /** @deprecated Use `maxSpin`. */
-  readonly spinMax?: Duration
 }
 
 /** Options for `ids.snowflake`. */
@@ -115,9 +111,9 @@ export interface SnowflakeGenerator {
 /** The default options of Snowflake generators. */
 export const snowflakeDefaults = {
   onClockBack: 'wait',
-  clockBackMax: '5s',
+  maxClockBack: '5s',
   maxAhead: '10ms',
   reserve: '3s',
-  spinMax: '20ms',
+  maxSpin: '20ms',
   ttl: '30s',
 } as const

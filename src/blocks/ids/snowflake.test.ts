@@ -302,7 +302,7 @@ describe('snowflake ids', () => {
       const world = shifted(app.world, shift)
       const frozen = { ...world, clock: { ...world.clock, wallMs: () => 1_900_000_000_000 } }
       const service = serviceOf(app, { world: frozen })
-      const ids = await service.snowflake('orders', { maxAhead: '4ms', spinMax: 0, reserve: '1m' })
+      const ids = await service.snowflake('orders', { maxAhead: '4ms', maxSpin: 0, reserve: '1m' })
       const given = new Set<bigint>()
       expect(() => {
         for (;;) given.add(ids.next())
@@ -316,7 +316,7 @@ describe('snowflake ids', () => {
     await withBed(async (app) => {
       const shift = { ms: 0 }
       const service = serviceOf(app, { world: shifted(app.world, shift) })
-      const ids = await service.snowflake('orders', { clockBackMax: '1m' })
+      const ids = await service.snowflake('orders', { maxClockBack: '1m' })
       ids.next()
       shift.ms = -50_000
       await expect(ids.nextAsync({ timeout: 100 })).rejects.toMatchObject({ code: 'timeout' })
@@ -344,7 +344,7 @@ describe('snowflake ids', () => {
 
   test('bounds are checked before anything is done', async () => {
     await withBed(async (app) => {
-      const service = serviceOf(app, { openMax: 1 })
+      const service = serviceOf(app, { maxOpen: 1 })
       const wrong = [
         [{ datacentre: 32 }, 'datacentre'],
         [{ layout: { timeBits: 48 } }, 'layout'],

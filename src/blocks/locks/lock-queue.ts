@@ -31,7 +31,7 @@ export interface LockQueueOptions {
   readonly world: World
   readonly keeper: LeaseKeeper
   /** More than this many before one: `overloaded`. */
-  readonly waitersMax: number
+  readonly maxWaiters: number
 }
 
 export interface TurnRequest {
@@ -225,9 +225,9 @@ export class LockQueue {
   }
 
   async #assertRoom(place: Place): Promise<void> {
-    const { waitersMax } = this.#options
-    const ahead = await place.turnsAhead(waitersMax)
-    if (ahead > waitersMax) throw tooManyWaiters(place.line.what, ahead)
+    const { maxWaiters } = this.#options
+    const ahead = await place.turnsAhead(maxWaiters)
+    if (ahead > maxWaiters) throw tooManyWaiters(place.line.what, ahead)
   }
 
   async #waitUntilTurn(place: Place, limit: WaitLimit): Promise<void> {

@@ -237,9 +237,9 @@ describe('lock', () => {
 
   test('refuses a bound of the line that makes no sense', async () => {
     await withBed(async ({ store, world, accept }) => {
-      for (const waitersMax of [-1, 1.5, Number.NaN]) {
-        expect(() => new LockService({ store, world, accept, waitersMax })).toThrow(
-          expect.objectContaining({ code: 'invalid-argument', details: { field: 'waitersMax' } }),
+      for (const maxWaiters of [-1, 1.5, Number.NaN]) {
+        expect(() => new LockService({ store, world, accept, maxWaiters })).toThrow(
+          expect.objectContaining({ code: 'invalid-argument', details: { field: 'maxWaiters' } }),
         )
       }
     })
@@ -247,7 +247,7 @@ describe('lock', () => {
 
   test('bounds the line', async () => {
     await withBed(async ({ store, world, accept }) => {
-      const locks = new LockService({ store, world, accept, waitersMax: 2 })
+      const locks = new LockService({ store, world, accept, maxWaiters: 2 })
       await locks.acquire('orders')
       const waits = [1, 2, 3].map(() => locks.acquire('orders', { waitTimeout: '2s' }))
       const outcomes = await Promise.allSettled(waits)

@@ -39,7 +39,6 @@ export class MultiLockHandle implements MultiLock {
   readonly lost: AbortSignal
   readonly stamp: FenceStamp
   readonly #store: Store
-  readonly #world: World
   readonly #holds: readonly ExclusiveHold[]
   readonly #announcements: readonly Announcement[]
   readonly #onEnd: () => void
@@ -51,7 +50,6 @@ export class MultiLockHandle implements MultiLock {
     this.lost = anySignal(holds.map((hold) => hold.lost))
     this.stamp = { token: this.token }
     this.#store = store
-    this.#world = world
     this.#holds = holds
     this.#announcements = holds.map((hold) => new Announcement(world, hold, () => entry))
     this.#onEnd = onEnd

@@ -208,7 +208,7 @@ describe('read-write lock', () => {
 
   test('bounds those that wait to read, and not those that read', async () => {
     await withBed(async ({ store, world, accept }) => {
-      const locks = new LockService({ store, world, accept, waitersMax: 2 })
+      const locks = new LockService({ store, world, accept, maxWaiters: 2 })
       const readers = await Promise.all(
         [1, 2, 3, 4, 5].map(() => locks.acquire('page', { mode: 'read', waitTimeout: '5s' })),
       )

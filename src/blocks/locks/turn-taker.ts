@@ -1,6 +1,4 @@
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
-import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import { AlthingError, invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { currentTrace } from '../../core/contracts/tracing.ts'
 import type { Duration } from '../../core/base/duration.ts'
@@ -20,8 +18,6 @@ export interface TurnTakerOptions extends ServiceOptions {
    * Default 1,000.
    */
   readonly maxWaiters?: number
-  /** @deprecated Use `maxWaiters`. */
-  readonly waitersMax?: number
 }
 
 /** Options for acquiring a lock or semaphore. */
@@ -43,12 +39,9 @@ export interface TurnOptions {
   readonly traceId?: string
 }
 
-export const turnDefaults = { ttl: '30s', waitTimeout: '1m', waitersMax: 1_000 } as const
+export const turnDefaults = { ttl: '30s', waitTimeout: '1m', maxWaiters: 1_000 } as const
 
 export const turnNames = ['ttl', 'waitTimeout', 'signal', 'owner', 'note', 'traceId']
-
-/** Of locks and semaphores together: a program may pass one object to both. */
-const turnOptions = [...turnNames, 'mode', 'limit', 'permits', 'maxWaiters', 'waitersMax']
 
 /** The base class of the lock and semaphore services. */
 export abstract class TurnTaker extends Service {
@@ -62,14 +55,12 @@ export abstract class TurnTaker extends Service {
   ) {
     super(block, requirements, options, handles)
     const { store, world, keeper } = this
-    const given = resolveAliases(options, { maxWaiters: 'waitersMax' })
-    const waitersMax = wholeNumber('waitersMax', given.waitersMax ?? turnDefaults.waitersMax, 0, 1_000_000)
-    this.#queue = new LockQueue({ store, world, keeper, waitersMax })
+    const maxWaiters = wholeNumber('maxWaiters', options.maxWaiters ?? turnDefaults.maxWaiters, 0, 1_000_000)
+    this.#queue = new LockQueue({ store, world, keeper, maxWaiters })
   }
 
   protected request(lines: readonly Line[], options: TurnOptions, waitTimeoutMs: number): TurnRequest {
     this.assertOpen()
-    warnOfUnknownOptions(options, turnOptions)
     const owner = shortText('owner', options.owner, 256)
     if (owner === '') throw invalidArgument('owner', owner, '1..256 characters')
     const note = shortText('note', options.note, 512)

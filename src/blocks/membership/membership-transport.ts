@@ -2,7 +2,7 @@ import { isLoopback, parseHostPort } from '../../core/contracts/address.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { Datagrams, DatagramSocket, Random } from '../../core/contracts/world.ts'
 import { type DatagramSeal, OpenDatagrams, SealedDatagrams } from './datagram-seal.ts'
-import { checkOptionNames, type Setting } from '../../core/contracts/call-options.ts'
+import { checkOptionNames } from '../../core/contracts/call-options.ts'
 
 /** Carries messages between members. It may lose, duplicate or reorder them. */
 export interface MembershipTransport {
@@ -51,7 +51,7 @@ const packetBytesMax = 1_400
  * @throws `invalid-argument` for invalid options, or `unavailable` if the address is in use.
  */
 export async function openDatagramTransport(
-  { datagrams, random, compatibility }: Setting & { readonly datagrams: Datagrams; readonly random: Random },
+  { datagrams, random }: { readonly datagrams: Datagrams; readonly random: Random },
   options: DatagramTransportOptions,
 ): Promise<MembershipTransport> {
   checkOptionNames(options, ['listen', 'advertise', 'group', 'secret', 'isInsecure'])

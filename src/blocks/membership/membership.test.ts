@@ -55,7 +55,7 @@ describe('members over datagrams', () => {
     await bed.until(() => bed.allSee('m5', 'recovered') && bed.members.get(5)?.live().length === 12)
   })
 
-  test.each(['maxMembers', 'membersMax'])('refuse members beyond %s', async (option) => {
+  test.each(['maxMembers', 'maxMembers'])('refuse members beyond %s', async (option) => {
     const bed = new Bed(1, 4, { [option]: 2 })
     await bed.until(() => bed.running.some((each) => each.stats.refusedMembers > 0))
   })

@@ -1,4 +1,3 @@
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { hostOf, hostPortForm } from '../../core/contracts/address.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
@@ -23,7 +22,7 @@ import { checkOptionNames } from '../../core/contracts/call-options.ts'
 /** The dependencies of a {@link Membership}. */
 export interface MembershipDependencies {
   /** The runtime environment, such as `althing.world` or the result of `createNodeWorld`. */
-  readonly world: Pick<World, 'clock' | 'timers' | 'random' | 'logger' | 'compatibility'>
+  readonly world: Pick<World, 'clock' | 'timers' | 'random' | 'logger'>
   /** The transport to gossip over. Closing the membership closes it too. */
   readonly transport: MembershipTransport
 }
@@ -52,8 +51,6 @@ export interface MembershipOptions {
   readonly forgetAfter?: Duration
   /** The maximum group size. Further members are ignored. Default: 10,000. */
   readonly maxMembers?: number
-  /** @deprecated Use `maxMembers`. */
-  readonly membersMax?: number
 }
 
 /** Options for `Membership.join`. */
@@ -117,13 +114,11 @@ export class Membership {
       'indirectProbes',
       'forgetAfter',
       'maxMembers',
-      'membersMax',
     ])
     this.#world = world
     this.#transport = transport
     const probeIntervalMs = durationArgument('probeInterval', options.probeInterval ?? 1_000)
-    const { suspicionAlpha, indirectProbes, forgetAfter } = options
-    const { membersMax } = resolveAliases(options, { maxMembers: 'membersMax' })
+    const { suspicionAlpha, indirectProbes, forgetAfter, maxMembers } = options
     this.#feed = new ChangeFeed<MembershipChange>(() => ({ kind: 'resync', members: this.members() }))
     this.#runner = new SwimRunner({
       world,
@@ -138,7 +133,7 @@ export class Membership {
         messageBytesMax: transport.messageBytesMax,
         suspicionAlpha,
         indirectProbes,
-        membersMax,
+        maxMembers,
         forgetMs: forgetAfter === undefined ? undefined : durationArgument('forgetAfter', forgetAfter),
       },
       send: (to, message) => transport.send(encodeSwimMessage(message), to),

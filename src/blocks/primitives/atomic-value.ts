@@ -5,7 +5,6 @@ import { AlthingError, isAlthingError, refusal } from '../../core/contracts/erro
 import type { KeyValue, Operation, ReadOptions, Store } from '../../core/contracts/store.ts'
 import { type Codec, jsonCodec } from '../../core/store/codecs.ts'
 import { compareAndWrite, type WriteOptions } from '../../core/block/compare-and-write.ts'
-import type { DateSetting } from '../../core/contracts/values.ts'
 import { callOptions, checkOptionNames, readNames, writeNames } from '../../core/contracts/call-options.ts'
 
 /**
@@ -41,7 +40,6 @@ export interface AtomicState<T> {
 
 export interface AtomicContext {
   readonly store: Store
-  readonly world?: DateSetting
   readonly name: string
   readonly key: string
   /** Throws `closed` if the service has been closed. */
@@ -55,14 +53,12 @@ export class AtomicValue<T> {
   readonly name: string
   readonly #context: AtomicContext
   readonly #codec: Codec<T>
-  readonly #world: DateSetting
   readonly #comparable: (bytes: Uint8Array) => Uint8Array
   readonly #schema: ValueSchema<T> | undefined
 
   constructor(context: AtomicContext, options: AtomicOptions<T>) {
     this.name = context.name
     this.#context = context
-    this.#world = context.world ?? {}
     this.#codec = options.codec ?? (jsonCodec as Codec<T>)
     this.#comparable = options.codec === undefined ? unmarked : (bytes) => bytes
     this.#schema = options.schema
@@ -231,7 +227,7 @@ export class AtomicValue<T> {
 
 const updatesMax = 100
 
-/** Drops the marks of kept dates, so that values compare alike whichever setting wrote them. */
+/** Drops the marks of kept dates, so that a date equals one that was stored as text. */
 function unmarked(json: Uint8Array): Uint8Array {
   return bytesFromText(textFromBytes(json).replaceAll('" \t', '"'))
 }

@@ -31,7 +31,6 @@ export class Atomics extends Service {
     return new AtomicValue<T>(
       {
         store: this.store,
-        world: this.world,
         name,
         key,
         assertOpen: () => this.assertOpen(),

@@ -1,4 +1,3 @@
-import { warnOfIgnoredOption } from '../../core/contracts/known-options.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
@@ -72,7 +71,6 @@ export class Counters extends Service {
     options = callOptions(options, writeNames)
     const key = counterKey(name)
     const by = integer('delta', delta)
-    warnOfIgnoredOption('counters.add', options)
     this.assertOpen()
     // With a fence, or a time limit of its own, it cannot be made with those of others.
     if (options.fence !== undefined || options.timeoutMs !== undefined) {

@@ -1,5 +1,4 @@
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { doubledMs } from '../../core/base/backoff.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
@@ -29,8 +28,6 @@ export interface BreakerRules {
   readonly openFor?: Duration
   /** The upper limit to which `openFor` grows. Default: `'1m'`. */
   readonly maxOpenFor?: Duration
-  /** @deprecated Use `maxOpenFor`. */
-  readonly openForMax?: Duration
   /**
    * The number of trial calls allowed while half-open. All must succeed to close the circuit breaker.
    * Default: 1.
@@ -54,7 +51,7 @@ const breakerDefaults = {
   callsMin: 10,
   window: '10s',
   openFor: '5s',
-  openForMax: '1m',
+  maxOpenFor: '1m',
   trials: 1,
   quorum: 0.3,
 } as const satisfies BreakerRules
@@ -275,8 +272,7 @@ export class CircuitBreaker {
 }
 
 /** Throws `invalid-argument`. */
-export function parseBreaker(aliased: BreakerRules, random: { float(): number }): CircuitBreaker {
-  const rules = resolveAliases(aliased, { maxOpenFor: 'openForMax' })
+export function parseBreaker(rules: BreakerRules, random: { float(): number }): CircuitBreaker {
   assertKnownOptions(rules, [...Object.keys(breakerDefaults), 'failures', 'slowerThan', 'shared'])
   const given = withDefaults(breakerDefaults, rules)
   const { slowerThan } = rules
@@ -295,7 +291,7 @@ export function parseBreaker(aliased: BreakerRules, random: { float(): number })
     callsMin: wholeNumber('breaker.callsMin', given.callsMin, 1, 1_000_000),
     windowMs: durationArgument('breaker.window', given.window, 10),
     openForMs,
-    openForMsMax: Math.max(openForMs, durationArgument('breaker.openForMax', given.openForMax, 1)),
+    openForMsMax: Math.max(openForMs, durationArgument('breaker.maxOpenFor', given.maxOpenFor, 1)),
     trials: wholeNumber('breaker.trials', given.trials, 1, 1_000_000),
     quorum: shareArgument('breaker.quorum', given.quorum),
   }

@@ -8,7 +8,7 @@ test('a policy works without a store, and shares nothing', async () => {
     if (calls < 3) throw new Error('down')
     return calls
   }
-  const policy = createPolicy('orders', { retry: { pause: 1 }, timeout: '10s' })
+  const policy = createPolicy('orders', { retry: { backoff: { first: 1 } }, timeout: '10s' })
   expect(await policy.run(work)).toBe(3)
   const scope = { deadlineMs: 0, retriesLeft: 0 }
   await expect(withinScope(scope, () => policy.run(work))).rejects.toMatchObject({ code: 'timeout' })

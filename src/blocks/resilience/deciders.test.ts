@@ -39,7 +39,7 @@ test('a breaker opens for calls that are too slow', () => {
 })
 
 test('one trial at a time; each that fails doubles the pause, and success ends it', () => {
-  const breaker = parseBreaker({ failures: 1, openFor: 1_000, openForMax: 3_000 }, random)
+  const breaker = parseBreaker({ failures: 1, openFor: 1_000, maxOpenFor: 3_000 }, random)
   call(breaker, 0, '-')
   expect(breaker.admit(999)).toBe(1)
   expect(call(breaker, 1_000, '-')).toBe(1)

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { eventually, failureOf, withBed } from '../../core/block/test-bed.test-support.ts'
-import { deskOf, under } from '../queues/safe-bed.test-support.ts'
+import { deskOf } from '../queues/safe-bed.test-support.ts'
 import { operations } from './resilience-operations.ts'
 import { ResilienceService } from './resilience-service.ts'
 import { ConfigService } from '../config/config.ts'
@@ -13,8 +13,7 @@ test.each([
   ['policy', true],
   ['policy', false],
 ])('an operator sees, resets and changes the limit of a %s (shared: %s)', (kind, shared) =>
-  withBed(async (plain) => {
-    const app = under('0.5', plain)
+  withBed(async (app) => {
     const [resilience, desk] = [new ResilienceService(app), deskOf(app)]
     const limit = { calls: 2, every: '24h', shared }
     const guard =
@@ -43,16 +42,13 @@ test.each([
     expect(String(await failureOf(operations.limit.run(desk, mistyped, {})))).toContain(
       'did you mean "big buyers"',
     )
-    expect((await operations.limit.run(deskOf(under('0.4', app)), mistyped, {})).warning).toContain(
-      'did you mean',
-    )
     await resilience.close()
   }),
 )
 
-test('without the setting, no limiter reports, and only a shared one follows orders as 0.5.0 stored them', () =>
+test('limiters follow orders as 0.5.0 stored them', () =>
   withBed(async (app) => {
-    const resilience = new ResilienceService(under('0.4', app))
+    const resilience = new ResilienceService(app)
     const local = resilience.limit(order.name, { calls: 1 })
     const shared = resilience.limit(order.name, { calls: 1, shared: true })
     const config = new ConfigService(app)
@@ -61,7 +57,6 @@ test('without the setting, no limiter reports, and only a shared one follows ord
       { 'named.7b33cec79c44a30e50b3c64afd41b8fb': { limit: { calls: 7 } } },
       { author: 'ada' },
     )
-    await eventually(app.world, () => expect([local.rate.calls, shared.rate.calls]).toEqual([1, 7]))
-    expect(await operations.limits.run(deskOf(app), {}, {})).toEqual([])
+    await eventually(app.world, () => expect([local.rate.calls, shared.rate.calls]).toEqual([7, 7]))
     await Promise.all([resilience.close(), config.close()])
   }))

@@ -3,6 +3,7 @@ import type { JsonValue } from '../../core/base/json-value.ts'
 import { type PolicyRules, withNestedRetry } from './policy-rules.ts'
 import type { ForcedState } from './policy-call.ts'
 import { checkedKey } from '../config/config-record.ts'
+import { withCurrentRuleNames } from './migrations/rule-names.ts'
 
 /** The configuration whose keys are the names of policies, and `level`. */
 export const resilienceConfig = 'resilience'
@@ -41,7 +42,7 @@ export function orderKey(name: string): string {
   }
 }
 
-/** The latest resets of all rate limits. It holds a list, which no release takes for the rules of a policy. */
+/** The latest resets of all rate limits. It holds a list, so it cannot be taken for the rules of a policy. */
 export const resetsKey = 'althing.resets'
 
 /** Tells processes to forget the usage of one key of a limit, or of all. */
@@ -70,11 +71,9 @@ export function ordersFor(
 
 /** A rule that is an object keeps what the change does not name; `null` takes a rule, or a part of it, away. */
 export function changedRules(rules: PolicyRules, changes: Values): PolicyRules {
-  return merged(
-    withNestedRetry(rules) as unknown as Values,
-    withNestedRetry(changes) as Values,
-    true,
-  ) as PolicyRules
+  const inCode = withNestedRetry(rules) as unknown as Values
+  const stored = withNestedRetry(changes) as Values
+  return merged(inCode, withCurrentRuleNames(stored, inCode['retry']), true) as PolicyRules
 }
 
 function merged(before: Values, changes: Values, isOuter: boolean): Values {

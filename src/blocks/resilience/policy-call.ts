@@ -15,10 +15,8 @@ import type { SkippingClock } from '../../core/block/skipped-time.ts'
 import { wishOf } from '../../core/retries/retry-errors.ts'
 import { currentAttempt, type WorkAttempt } from '../../core/retries/work-attempt.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
-import { judgeFailure, type Verdict, wasFinal } from '../../core/retries/judge-failure.ts'
+import { judgeFailure } from '../../core/retries/judge-failure.ts'
 import { discardBody, isClientResponse } from '../../core/retries/http-failure.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
-import { isResponse } from '../../core/base/any-realm.ts'
 
 export type Refuser = 'breaker' | 'limit' | 'bulkhead' | 'level' | 'operator'
 
@@ -38,16 +36,14 @@ const blameless: ReadonlySet<ErrorCode> = new Set([
   'too-large',
 ])
 
-export type PolicyWorld = Pick<World, 'clock' | 'timers' | 'random' | 'compatibility'>
+export type PolicyWorld = Pick<World, 'clock' | 'timers' | 'random'>
 
 /** Shared by all calls of one policy. */
 export interface PolicyState {
   readonly name: string
   readonly world: PolicyWorld
   readonly isFailure: (error: unknown) => boolean
-  /** Whether to leave `reject` and `retryAfter` to the job or step that made the call. */
-  readonly passesWishesOn: boolean
-  readonly isBadAnswer: ((answer: unknown) => boolean) | undefined
+  readonly isBadAnswer: (answer: unknown) => boolean
   readonly counts: Record<'calls' | 'failures' | 'timeouts' | 'retries' | 'hedges' | 'fallbacks', number>
   readonly refused: Record<Refuser, number>
   rules: Deciders
@@ -133,7 +129,7 @@ export class PolicyCall {
       return this.#failed(error, work, key)
     }
     return this.#pauseBeforeNext(undefined, answer).then((isDue) => {
-      if (isDue && isClientResponse(answer) && this.#verdict(answer) !== undefined) discardBody(answer)
+      if (isDue && isClientResponse(answer)) discardBody(answer)
       return isDue ? this.run(work, key) : answer
     })
   }
@@ -247,7 +243,7 @@ export class PolicyCall {
   }
 
   #isGood(answer: unknown): boolean {
-    const isBad = this.#policy.isBadAnswer?.(answer) === true
+    const isBad = this.#policy.isBadAnswer(answer) === true
     if (isBad && this.#isCutShort(undefined)) return this.#abandon()
     if (isBad && this.#isConflict(answer)) this.#leave(undefined, false)
     else this.#leave(isBad ? 'failure' : 'success', isBad)
@@ -272,13 +268,9 @@ export class PolicyCall {
     }
   }
 
-  #verdict(failure: unknown): Verdict | undefined {
-    return keeps(this.#policy.world, 'failure-rule') ? undefined : judgeFailure(failure)
-  }
-
   /** It is worth a retry, but comes from a healthy server. */
   #isConflict(failure: unknown): boolean {
-    return this.#verdict(failure)?.status === 409
+    return judgeFailure(failure).status === 409
   }
 
   /** An open breaker would also stop the calls that a shedding server still answers. Some of its calls time out too. */
@@ -322,12 +314,13 @@ export class PolicyCall {
     const { world, counts } = this.#policy
     const { retry, breaker } = this.#rules
     if (retry === undefined || (this.#isOnce && !isUndone(error))) return false
-    if (this.#policy.passesWishesOn && Object.keys(wishOf(error)).length > 0) return false
+    // `reject` and `retryAfter` are for the job or step that made the call.
+    if (Object.keys(wishOf(error)).length > 0) return false
     if (this.#hasLeft() || this.#scope?.retriesLeft === 0) return false
     const nowMs = this.#nowMs()
     // The error says more than a refusal would.
     if (breaker?.state(nowMs) === 'open') return false
-    const askedMs = this.#verdict(failure)?.retryAfterMs ?? 0
+    const askedMs = judgeFailure(failure).retryAfterMs ?? 0
     if (askedMs > maxRetryAfterMs) return false
     const pauseMs = Math.max(askedMs, retry.next(this.#attempts, error, nowMs, world.random) ?? Infinity)
     if (pauseMs >= this.#leftMs()) return false
@@ -394,21 +387,12 @@ export function isFailure(error: unknown): boolean {
 }
 
 /** The defaults of a policy's options. A rejection says that the request is wrong, not that the dependency is down. */
-export function usualOptions(world: PolicyWorld): Pick<PolicyState, 'isFailure' | 'isBadAnswer'> {
-  if (keeps(world, 'policy-statuses')) return { isFailure, isBadAnswer: undefined }
-  const isRejected = (error: unknown): boolean => wishOf(error).reason === 'rejected'
-  if (keeps(world, 'failure-rule'))
-    return {
-      isFailure: (error) => !isRejected(error) && isFailure(error) && !wasFinal(error),
-      isBadAnswer: (answer) => isResponse(answer) && answer.status >= 500,
-    }
-  return {
-    isFailure: (error) => !isRejected(error) && mayPass(world, error, isFailure(error)),
-    isBadAnswer: (answer) => isClientResponse(answer) && mayPass(world, answer, false),
-  }
+export const usualOptions: Pick<PolicyState, 'isFailure' | 'isBadAnswer'> = {
+  isFailure: (error) => wishOf(error).reason !== 'rejected' && mayPass(error, isFailure(error)),
+  isBadAnswer: (answer) => isClientResponse(answer) && mayPass(answer, false),
 }
 
-function mayPass(world: PolicyWorld, failure: unknown, withoutStatus: boolean): boolean {
+function mayPass(failure: unknown, withoutStatus: boolean): boolean {
   const { action, status } = judgeFailure(failure)
   return action === 'retry' && (status !== undefined || withoutStatus)
 }

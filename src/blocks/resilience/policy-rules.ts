@@ -10,7 +10,6 @@ import { parseRetry, type RetryPlan, type RetryRules } from './retry-plan.ts'
 import type { BackoffOption } from '../../core/retries/retry-policy.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { trackAttempts } from '../../core/retries/work-attempt.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 
 /**
  * The rules that protect calls to one dependency. Omitted rules are off. From outermost to innermost, they
@@ -58,7 +57,7 @@ export interface Deciders {
   readonly retry: RetryPlan | undefined
   readonly breaker: CircuitBreaker | undefined
   readonly limit: PolicyLimit | undefined
-  /** How long the limit holds a call whose job or step it has passed before. Absent before 0.5. */
+  /** How long the limit holds a call whose job or step it has passed before. Absent without a limit. */
   readonly midwayWaitMs: number | undefined
   readonly bulkhead: Bulkhead | undefined
   /** It matters how long calls take. Reading the clock costs more than all else in a call that succeeds. */
@@ -88,7 +87,7 @@ export interface Sharing {
 }
 
 export interface RulesContext {
-  readonly world: Pick<World, 'clock' | 'random' | 'compatibility'>
+  readonly world: Pick<World, 'clock' | 'random'>
   readonly sharing?: Sharing | undefined
   /** What a decider knows is kept where its rules are the same. */
   readonly before?: { readonly rules: PolicyRules; readonly deciders: Deciders }
@@ -140,8 +139,7 @@ export function parseRules(written: PolicyRules, { world, sharing, before }: Rul
   }
   if (before === undefined || before.deciders.breaker !== deciders.breaker)
     sharing?.breaker(deciders.breaker, breaker)
-  if (deciders.limit === undefined || keeps(world, 'refusal-wait'))
-    return { ...deciders, midwayWaitMs: undefined }
+  if (deciders.limit === undefined) return { ...deciders, midwayWaitMs: undefined }
   trackAttempts()
   return { ...deciders, midwayWaitMs: rules.limit?.wait === undefined ? midwayWaitMs : deciders.limit.waitMs }
 }

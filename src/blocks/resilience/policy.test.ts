@@ -24,7 +24,7 @@ function failing(times: number): { work: () => Promise<string>; calls: () => num
 describe('retry', () => {
   test('repeats a call that failed, after pauses that may grow', () =>
     inVirtualTime(async (world) => {
-      const policy = new Policy(world, 'orders', { retry: { attempts: 4, pause: '100ms' } })
+      const policy = new Policy(world, 'orders', { retry: { attempts: 4, backoff: { first: '100ms' } } })
       const { work, calls } = failing(3)
       expect(await policy.run(work)).toBe('done')
       expect(calls()).toBe(4)
@@ -33,7 +33,7 @@ describe('retry', () => {
 
   test('tells the trace how much time went into attempts that failed', () =>
     inVirtualTime(async (world) => {
-      const policy = new Policy(world, 'orders', { retry: { attempts: 3, pause: 0 } })
+      const policy = new Policy(world, 'orders', { retry: { attempts: 3, backoff: { first: 0 } } })
       const lost: unknown[] = []
       const listen = (message: unknown): void => {
         const { outcome, attributes } = message as TracedOperation
@@ -77,7 +77,9 @@ describe('retry', () => {
 
   test('an outage is asked again for a fifth of the calls only', () =>
     inVirtualTime(async (world) => {
-      const policy = new Policy(world, 'orders', { retry: { attempts: 10, pause: 0, budgetPerSecond: 0 } })
+      const policy = new Policy(world, 'orders', {
+        retry: { attempts: 10, backoff: { first: 0 }, budgetPerSecond: 0 },
+      })
       const { work, calls } = failing(Number.POSITIVE_INFINITY)
       for (let i = 0; i < 1_000; i++) await policy.run(work).catch(() => {})
       expect(calls()).toBeGreaterThan(1_150)
@@ -96,7 +98,7 @@ describe('retry', () => {
 
   test('waits as long as the dependency asked for', () =>
     inVirtualTime(async (world) => {
-      const policy = new Policy(world, 'orders', { retry: { attempts: 2, pause: 0 } })
+      const policy = new Policy(world, 'orders', { retry: { attempts: 2, backoff: { first: 0 } } })
       const full = new AlthingError('overloaded', 'full', { details: { retryAfterMs: 3_000 } })
       const startedMs = world.clock.monotonicMs()
       let calls = 0
@@ -134,7 +136,7 @@ describe('time', () => {
 
   test('the deadline holds for all attempts together', () =>
     inVirtualTime(async (world) => {
-      const rules = { deadline: '5s', timeout: '2s', retry: { attempts: 9, pause: 0 } } as const
+      const rules = { deadline: '5s', timeout: '2s', retry: { attempts: 9, backoff: { first: 0 } } } as const
       const policy = new Policy(world, 'orders', rules)
       const startedMs = world.clock.monotonicMs()
       const left: number[] = []
@@ -184,7 +186,7 @@ describe('the scope of a request', () => {
 
   test('layers of calls share its retries, and do not multiply them', () =>
     inVirtualTime(async (world) => {
-      const rules = { retry: { attempts: 4, pause: 0, budgetPerSecond: 1_000 } }
+      const rules = { retry: { attempts: 4, backoff: { first: 0 }, budgetPerSecond: 1_000 } }
       const layers = ['a', 'b', 'c'].map((name) => new Policy(world, name, rules))
       const { work, calls } = failing(Number.POSITIVE_INFINITY)
       const all = layers.reduce<() => Promise<unknown>>((inner, layer) => () => layer.run(inner), work)

@@ -13,18 +13,17 @@ import {
 import { parseRules, type PolicyRules, type Sharing } from './policy-rules.ts'
 import { checkOptionNames } from '../../core/contracts/call-options.ts'
 import type { PolicyLimit } from './rate-limit.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 
 /** Decides which results a policy treats as failures. */
 export interface PolicyOptions {
   /**
    * Decides whether an error counts as a failure of the dependency. Default: all but caller errors, such as
-   * `invalid-argument` and `not-found`. With `compatibility: '0.7'`, these include HTTP 4xx, except 408, 409, 425 and 429.
+   * `invalid-argument` and `not-found`, and HTTP 4xx except 408, 409, 425 and 429.
    */
   readonly isFailure?: (error: unknown) => boolean
   /**
    * Decides whether a result counts as a failure, such as a 503 response. Such results are retried like
-   * errors, and the last one is returned unchanged. With `compatibility: '0.7'`, the default is a response whose status allows a retry.
+   * errors, and the last one is returned unchanged. Default: a response whose status allows a retry.
    */
   readonly isBadAnswer?: (answer: unknown) => boolean
 }
@@ -90,13 +89,11 @@ export class Policy {
     this.name = name
     this.#sharing = sharing
     this.#given = rules
-    const usual = usualOptions(world)
     this.#state = {
       name,
       world,
-      isFailure: options.isFailure ?? usual.isFailure,
-      passesWishesOn: !keeps(world, 'policy-reject'),
-      isBadAnswer: options.isBadAnswer ?? usual.isBadAnswer,
+      isFailure: options.isFailure ?? usualOptions.isFailure,
+      isBadAnswer: options.isBadAnswer ?? usualOptions.isBadAnswer,
       counts: { calls: 0, failures: 0, timeouts: 0, retries: 0, hedges: 0, fallbacks: 0 },
       refused: { breaker: 0, limit: 0, bulkhead: 0, level: 0, operator: 0 },
       rules: parseRules(rules, { world, sharing }),
@@ -152,7 +149,7 @@ export class Policy {
     this.#given = rules
   }
 
-  /** @deprecated Internal. */
+  /** @internal */
   static limitOf(policy: Policy): PolicyLimit | undefined {
     return policy.#state.rules.limit
   }

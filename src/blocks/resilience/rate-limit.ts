@@ -18,7 +18,7 @@ export interface LimitRules {
    */
   readonly kind?: 'token-bucket' | 'sliding-window'
   /**
-   * How long a call may wait for capacity before it is rejected. Default: 0. With `compatibility: '0.5'`, a policy
+   * How long a call may wait for capacity before it is rejected. Default: 0. By default, a policy
    * that has passed one call of a job or step lets its further calls wait for five minutes.
    */
   readonly wait?: Duration
@@ -28,7 +28,7 @@ export interface LimitRules {
   readonly shared?: boolean
   /**
    * The fraction of `calls` that each instance may make while the store is unreachable. Zero rejects all
-   * calls. Default 0.1; with `compatibility: '0.7'`, an equal share for each instance that uses the limit.
+   * calls. Default: an equal share for each instance that uses the limit.
    */
   readonly aloneShare?: number
   /** Admits every call while the store is down, slow or full, instead of `aloneShare`. Default false. */

@@ -22,7 +22,7 @@ import {
 } from './operator-orders.ts'
 import type { PolicyRules, Sharing } from './policy-rules.ts'
 import { CallLimit } from './call-limit.ts'
-import { type CreateSharedLimit, type LimitRules, parseLimit } from './rate-limit.ts'
+import { type CreateSharedLimit, type LimitRules } from './rate-limit.ts'
 import { Policy, type PolicyOptions, type PolicyView } from './policy.ts'
 import { budgetReports, reportsPrefix, type LimitStatus, limitStatus } from './cluster/policy-report.ts'
 import { LoneFault, type ReportedRegistration } from './cluster/lone-fault.ts'
@@ -30,7 +30,6 @@ import { PolicyWatch } from './cluster/policy-watch.ts'
 import { type BreakerChange, SharedBreaker } from './cluster/shared-breaker.ts'
 import { replaces } from '../../core/contracts/known-options.ts'
 import { SharedLimit } from './cluster/shared-limit.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { bucketKey } from './cluster/limit-buckets.ts'
 import { LimitCensus } from './cluster/limit-census.ts'
 import { ManagedLimit } from './managed-limit.ts'
@@ -90,7 +89,6 @@ export class ResilienceService extends Service {
   readonly #breakers = new Map<string, SharedBreaker>()
   readonly #limits = new Map<string, ManagedLimit>()
   readonly #budgets = new Map<string, SharedBudget>()
-  readonly #reportsLimiters = !keeps(this.world, 'local-limits')
   #orders: Values = {}
   #resetAtMs = this.world.clock.wallMs()
   #rules: ConfigReader | undefined
@@ -160,7 +158,6 @@ export class ResilienceService extends Service {
     this.assertOpen()
     const { world } = this
     const share = this.#createLimit(name)
-    if (!rules?.shared && !this.#reportsLimiters) return new CallLimit(world, parseLimit(rules, share))
     const limit = new ManagedLimit({
       world,
       name: checkedName('name', name),
@@ -169,9 +166,7 @@ export class ResilienceService extends Service {
       orders: () => this.#orders,
     })
     const isNew = !this.#limits.has(name)
-    // A report needs a lease, which an older program would have to renew and release.
-    if (!this.#reportsLimiters) this.#rules ??= detached(() => this.#follow())
-    else if (this.#limits.size < reportedLimitsMax) {
+    if (this.#limits.size < reportedLimitsMax) {
       this.#limits.set(name, limit)
       if (isNew) this.#manage()
     }
@@ -224,7 +219,7 @@ export class ResilienceService extends Service {
   #manage(): void {
     detached(() => {
       this.#reporter ??= this.#report()
-      if (this.#reportsLimiters) this.#reporter.hurry()
+      this.#reporter.hurry()
       this.#rules ??= this.#follow()
       this.#applyAll()
     })
@@ -242,7 +237,7 @@ export class ResilienceService extends Service {
   #createLimit(name: string): CreateSharedLimit {
     const { store, world } = this
     return (rules, key) => {
-      const isDivided = rules.isShareGiven === false && !keeps(world, 'limit-shares')
+      const isDivided = rules.isShareGiven === false
       const census = isDivided ? (this.#census ??= new LimitCensus(store, world, this.closing)) : undefined
       const parts = { store, world, name, leases: this.#leases, census }
       return new SharedLimit(parts, bucketKey(store, name, key), rules)
@@ -319,7 +314,7 @@ export class ResilienceService extends Service {
     const reader = this.#config.open(resilienceConfig, { report: false })
     reader.subscribe(() => {
       this.#applyAll()
-      if (this.#reportsLimiters) this.#reporter?.hurry()
+      this.#reporter?.hurry()
     })
     return reader
   }

@@ -1,9 +1,6 @@
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { type BackoffRange, doubledMs } from '../../core/base/backoff.ts'
-import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
-import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { isShed, retryAfterMsOf } from '../../core/contracts/retry-after.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
@@ -19,12 +16,6 @@ export interface RetryRules {
    * `{ first: '100ms', max: '10s' }`.
    */
   readonly backoff?: BackoffOption
-  /** @deprecated Use `backoff.first`. */
-  readonly pause?: Duration
-  /** @deprecated Use `backoff.max`. */
-  readonly maxPause?: Duration
-  /** @deprecated Use `backoff.max`. */
-  readonly pauseMax?: Duration
   /**
    * The retry budget: the allowed ratio of retries to requests, which keeps retries from worsening an outage.
    * Default: 0.2.
@@ -36,11 +27,11 @@ export interface RetryRules {
 
 const retryDefaults = {
   attempts: 3,
-  pause: '100ms',
-  pauseMax: '10s',
+  backoff: {},
   budget: 0.2,
   budgetPerSecond: 5,
 } as const satisfies RetryRules
+const defaultBackoff: BackoffRange = { minMs: 100, maxMs: 10_000 }
 
 /** Pure: time and randomness are given. */
 export class RetryPlan {
@@ -69,20 +60,15 @@ export class RetryPlan {
 }
 
 /** Throws `invalid-argument`. */
-export function parseRetry(given: RetryRules, nowMs: number): RetryPlan {
-  const rules = resolveAliases(given, { maxPause: 'pauseMax' })
-  assertKnownOptions(rules, [...Object.keys(retryDefaults), 'backoff'])
-  const { attempts, pause, pauseMax, budget, budgetPerSecond } = withDefaults(retryDefaults, rules)
+export function parseRetry(rules: RetryRules, nowMs: number): RetryPlan {
+  assertKnownOptions(rules, Object.keys(retryDefaults))
+  const { attempts, backoff, budget, budgetPerSecond } = withDefaults(retryDefaults, rules)
   if (!(budget >= 0 && budget <= 10)) throw invalidArgument('retry.budget', budget, 'a number from 0 to 10')
   if (!(budgetPerSecond >= 0 && budgetPerSecond <= 1_000_000))
     throw invalidArgument('retry.budgetPerSecond', budgetPerSecond, 'a number from 0 to 1000000')
-  const pauses = {
-    minMs: durationArgument('retry.pause', pause),
-    maxMs: durationArgument('retry.pauseMax', pauseMax),
-  }
   return new RetryPlan(
     wholeNumber('retry.attempts', attempts, 1, 100),
-    backoffRange(rules.backoff ?? {}, pauses, 'retry.backoff'),
+    backoffRange(backoff ?? {}, defaultBackoff, 'retry.backoff'),
     new RetryBudget({ ratio: budget, perSecondMin: budgetPerSecond }, nowMs),
   )
 }

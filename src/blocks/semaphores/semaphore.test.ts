@@ -323,7 +323,7 @@ describe('semaphore', () => {
 
   test('with runs the work with the permits, and bounds the line', async () => {
     await withBed(async ({ store, world, accept }) => {
-      const semaphores = new SemaphoreService({ store, world, accept, waitersMax: 1 })
+      const semaphores = new SemaphoreService({ store, world, accept, maxWaiters: 1 })
       expect(await semaphores.with('pool', { limit: 1 }, ({ isHeld }) => isHeld)).toBe(true)
       const permit = await semaphores.acquire('pool', { limit: 1 })
       const over = new AbortController()

@@ -1,4 +1,4 @@
-/** A node as it is stored, and as it is read. Earlier releases write no notes and leave old ones behind, so each note may be missing or outdated. */
+/** A node as it is stored, and as it is read. In a stored tree, each note may be missing or outdated. */
 import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
 import type { KeyValue, LeaseId } from '../../core/contracts/store.ts'
 import { type Counter as StoredCounter, counterFrom } from '../../core/model/wide-txn.ts'
@@ -164,7 +164,7 @@ export function isSwept(node: TreeNode | undefined): boolean {
 
 export function encodeNode({ kind, data, ttlMs }: TreeNode): Uint8Array {
   const value = new Uint8Array((data?.byteLength ?? 0) + 1)
-  // Earlier releases expect a lease under every `ttl` node.
+  // The stored kind `ttl` means that the node has a lease. A node with `ttlMs` has none.
   value[0] = ttlMs === undefined ? nodeKinds.indexOf(kind) : 0
   if (data !== null) value.set(data, 1)
   return value

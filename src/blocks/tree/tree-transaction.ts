@@ -58,8 +58,7 @@ const stepsPartBytes = 1024 * 1024
 
 interface Manner {
   /**
-   * Deletions and creations without a number leave the value of the parent's counter alone, so any number of them succeed at once. Earlier releases, which
-   * look at that value only, then miss them in `cversion` and `pzxid`.
+   * Deletions and creations without a number leave the value of the parent's counter alone, so any number of them succeed at once.
    */
   readonly commutes: boolean
   /** It goes as a wide transaction. The store counts new children and numbers them, so creations conflict only by name. */

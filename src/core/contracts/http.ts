@@ -1,6 +1,5 @@
 import type { AlthingError } from './errors.ts'
 import type { Duration } from '../base/duration.ts'
-import type { World } from './world.ts'
 
 /**
  * The data plane of the gateway: an HTTP and WebSocket reverse proxy. A {@link ProxyHandler} decides routing
@@ -12,49 +11,33 @@ export interface HttpProxyHost {
   listen(options: HttpProxyOptions, handler: ProxyHandler): Promise<HttpProxyServer>
 }
 
-export interface HttpProxyOptions extends Pick<World, 'compatibility'> {
+export interface HttpProxyOptions {
   /** The address to listen on, as `host:port`. Port 0 picks a free port. */
   readonly address: string
   /** The maximum size of a request body in bytes. Larger requests get status 413. Default 16 MiB. */
   readonly maxRequestBodyBytes?: number
-  /** @deprecated Use `maxRequestBodyBytes`. */
-  readonly requestBodyBytesMax?: number
   /** Request bodies up to this size are buffered so that they can be retried. Default 64 KiB. */
   readonly maxReplayBytes?: number
-  /** @deprecated Use `maxReplayBytes`. */
-  readonly replayBytesMax?: number
   /** The maximum number of client connections. Further ones are closed. Default 65,536. */
   readonly maxClientConnections?: number
-  /** @deprecated Use `maxClientConnections`. */
-  readonly clientConnectionsMax?: number
   /**
    * The maximum number of connections to each instance for ordinary requests. Further requests wait for up to
    * `replyTimeout`. Default 4,096.
    */
   readonly maxInstanceConnections?: number
-  /** @deprecated Use `maxInstanceConnections`. */
-  readonly instanceConnectionsMax?: number
   /** The timeout for connecting to an instance. Default `'2s'`. */
   readonly connectTimeout?: Duration
-  /** @deprecated Use `connectTimeout`. */
-  readonly connectTimeoutMs?: number
   /** The timeout from the end of the request to the response headers. Default `'30s'`. */
   readonly replyTimeout?: Duration
-  /** @deprecated Use `replyTimeout`. */
-  readonly replyTimeoutMs?: number
   /**
    * The idle timeout within a response body, including server-sent events. Default `'5m'`.
    */
   readonly bodyTimeout?: Duration
-  /** @deprecated Use `bodyTimeout`. */
-  readonly bodyTimeoutMs?: number
   /**
    * The idle timeout within a request body. It also limits the time for request headers, up
    * to 20 seconds. Default `'1m'`.
    */
   readonly requestTimeout?: Duration
-  /** @deprecated Use `requestTimeout`. */
-  readonly requestTimeoutMs?: number
   /** Enables HTTPS with HTTP/2 and HTTP/1.1. Default: unencrypted HTTP/1.1. */
   readonly tls?: ServerTls
 }
@@ -147,7 +130,7 @@ export type ProxyStep =
       readonly address: string
       /** Path and query for the instance. Default: as the client sent them. */
       readonly target?: string
-      /** Overrides the proxy's `replyTimeoutMs` for this attempt. */
+      /** Overrides the proxy's `replyTimeout` for this attempt. */
       readonly replyTimeoutMs?: number
       /** When aborted before the response starts, fails the attempt with `timeout`. */
       readonly signal?: AbortSignal

@@ -42,7 +42,7 @@ describe('hybrid logical clock (Kulkarni et al. 2014)', () => {
       const clocks = new Map<string, { clock: HybridClock; offsetMs: number }>()
       const of = (node: string) => {
         const known = clocks.get(node) ?? {
-          clock: new HybridClock({ skewMsMax: skewMs }),
+          clock: new HybridClock({ maxSkewMs: skewMs }),
           offsetMs: random.integer(0, skewMs),
         }
         clocks.set(node, known)
@@ -93,13 +93,13 @@ describe('hybrid logical clock (Kulkarni et al. 2014)', () => {
   })
 
   test('a remote time that is too far ahead is refused, reported, and not taken over', () => {
-    const clock = new HybridClock({ skewMsMax: 500 })
+    const clock = new HybridClock({ maxSkewMs: 500 })
     const last = clock.now(1_000_000)
     expect(() => clock.receive(at(1_000_501), 1_000_000)).toThrowError(
       expect.objectContaining({
         code: 'conflict',
         outcome: 'none',
-        details: { aheadMs: 501, skewMsMax: 500 },
+        details: { aheadMs: 501, maxSkewMs: 500 },
       }),
     )
     expect(clock.last).toBe(last)
@@ -149,7 +149,7 @@ describe('hybrid logical clock (Kulkarni et al. 2014)', () => {
     ['a negative timestamp', () => new HybridClock().receive(-1n, 5)],
     ['a timestamp of 65 bits', () => new HybridClock({ last: 1n << 64n })],
     ['a number as a timestamp', () => new HybridClock().receive(5 as unknown as bigint, 5)],
-    ['a skew below 0', () => new HybridClock({ skewMsMax: -1 })],
+    ['a skew below 0', () => new HybridClock({ maxSkewMs: -1 })],
     ['a text of 15 digits', () => parseHybrid('123456789012345')],
   ])('refuses %s', (_, action) => {
     expect(action).toThrowError(expect.objectContaining({ code: 'invalid-argument' }))

@@ -1,5 +1,4 @@
 import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 
 /**
  * A hybrid logical timestamp: 48 bits of Unix milliseconds, followed by a 16-bit counter. Larger values are
@@ -16,8 +15,6 @@ export interface HybridClockOptions {
    * keeps one wrong clock from dragging the others along. Default: 500.
    */
   readonly maxSkewMs?: number
-  /** @deprecated Use `maxSkewMs`. */
-  readonly skewMsMax?: number
 }
 
 /** The clock skew that a hybrid clock has observed, in milliseconds. */
@@ -35,7 +32,7 @@ export interface HybridClockSkew {
 }
 
 /** The default options of hybrid clocks. */
-export const hybridClockDefaults = { skewMsMax: 500 } as const
+export const hybridClockDefaults = { maxSkewMs: 500 } as const
 
 const counterBits = 16n
 const counterMax = 0xffffn
@@ -47,7 +44,7 @@ const wallMsMax = 2 ** 48 - 1
  * pass in moves backwards.
  */
 export class HybridClock {
-  readonly #skewMsMax: number
+  readonly #maxSkewMs: number
   #last: HybridTimestamp
   #lastWallMs = 0
   #remoteAheadMsMax = 0
@@ -56,13 +53,11 @@ export class HybridClock {
 
   /** Creates a clock. After a restart, pass `last` to avoid repeating timestamps. */
   constructor(options: HybridClockOptions = {}) {
-    const { last = 0n, skewMsMax = hybridClockDefaults.skewMsMax } = resolveAliases(options, {
-      maxSkewMs: 'skewMsMax',
-    })
-    if (!Number.isFinite(skewMsMax) || skewMsMax < 0 || skewMsMax > 2 ** 47)
-      throw invalidArgument('skewMsMax', skewMsMax, 'milliseconds from 0 to 2^47')
+    const { last = 0n, maxSkewMs = hybridClockDefaults.maxSkewMs } = options
+    if (!Number.isFinite(maxSkewMs) || maxSkewMs < 0 || maxSkewMs > 2 ** 47)
+      throw invalidArgument('maxSkewMs', maxSkewMs, 'milliseconds from 0 to 2^47')
     this.#last = checkTimestamp('last', last)
-    this.#skewMsMax = skewMsMax
+    this.#maxSkewMs = maxSkewMs
   }
 
   /** The last timestamp issued, or `0n` before the first. */
@@ -83,10 +78,10 @@ export class HybridClock {
   receive(remote: HybridTimestamp, wallMs: number): HybridTimestamp {
     checkTimestamp('remote', remote)
     const aheadMs = hybridWallMs(remote) - checkWallMs(wallMs)
-    if (aheadMs > this.#skewMsMax) {
+    if (aheadMs > this.#maxSkewMs) {
       this.#refusedCount += 1
       this.#refusedAheadMsMax = Math.max(this.#refusedAheadMsMax, aheadMs)
-      throw tooFarAhead(aheadMs, this.#skewMsMax)
+      throw tooFarAhead(aheadMs, this.#maxSkewMs)
     }
     this.#remoteAheadMsMax = Math.max(this.#remoteAheadMsMax, aheadMs)
     return this.#advance(remote > this.#last ? remote : this.#last, wallMs)
@@ -144,10 +139,10 @@ function checkTimestamp(field: string, timestamp: HybridTimestamp): HybridTimest
   throw invalidArgument(field, timestamp, 'a bigint from 0 to 2^64 - 1')
 }
 
-function tooFarAhead(aheadMs: number, skewMsMax: number): AlthingError {
+function tooFarAhead(aheadMs: number, maxSkewMs: number): AlthingError {
   return refusal(
     'conflict',
-    `a remote timestamp is ${aheadMs} ms ahead of the wall clock of this node, but at most ${skewMsMax} ms are allowed: one of the two clocks is wrong`,
-    { aheadMs, skewMsMax },
+    `a remote timestamp is ${aheadMs} ms ahead of the wall clock of this node, but at most ${maxSkewMs} ms are allowed: one of the two clocks is wrong`,
+    { aheadMs, maxSkewMs },
   )
 }

@@ -194,7 +194,7 @@ export class Claims {
 
   #hasRoom(): boolean {
     const core = this.#core
-    if (core.records.size + 1 < core.options.membersMax) return true
+    if (core.records.size + 1 < core.options.maxMembers) return true
     let oldest: MemberRecord | undefined
     for (const record of core.records.values()) {
       if (record.endedMs > 0 && (oldest === undefined || record.endedMs < oldest.endedMs)) oldest = record

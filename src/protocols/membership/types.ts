@@ -239,7 +239,7 @@ export interface SwimOptions {
   /** How long one that failed or left is remembered. */
   readonly forgetMs: number
   /** Members past which no new one is taken in, this one included. */
-  readonly membersMax: number
+  readonly maxMembers: number
   /** No message is larger when encoded. */
   readonly messageBytesMax: number
 }
@@ -269,7 +269,7 @@ export const swimDefaults = {
   refinements: { localHealth: true, dynamicSuspicion: true, buddy: true, stallAware: true },
   scoreMax: 8,
   forgetMs: 24 * 60 * 60 * 1_000,
-  membersMax: 10_000,
+  maxMembers: 10_000,
   messageBytesMax: 1_400,
 } as const satisfies Partial<SwimOptions>
 

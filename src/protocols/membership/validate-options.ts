@@ -26,7 +26,7 @@ export function validateSwimOptions(options: SwimOptions): SwimOptions {
     within(name, options[name], 1, 2 ** 40)
   within('recoveredMs', options.recoveredMs, 0, 2 ** 40)
   within('degradedHoldMs', options.degradedHoldMs, 0, 2 ** 40)
-  wholeNumber('membersMax', options.membersMax, 2, 100_000)
+  wholeNumber('maxMembers', options.maxMembers, 2, 100_000)
   wholeNumber('messageBytesMax', options.messageBytesMax, messageBytesMin, 65_000)
   wholeNumber('incarnation', options.incarnation, 0, incarnationMax - 1)
   return options

@@ -1,7 +1,6 @@
 import { assert } from '../../core/base/assert.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import type { Clock } from '../../core/contracts/world.ts'
 import type { JsonValue } from '../../core/base/json-value.ts'
 import { type CallEvent, type EventOutcome, formatEvent, type HistoryEvent } from './event.ts'
@@ -14,8 +13,6 @@ export interface HistoryRecorderOptions {
    * a history with gaps cannot be checked. Default: 1,000,000.
    */
   readonly maxCalls?: number
-  /** @deprecated Use `maxCalls`. */
-  readonly callsMax?: number
   /** Receives each event as a JSON line without a newline. If set, the recorder keeps no events in memory. */
   readonly sink?: (line: string) => void
 }
@@ -40,7 +37,7 @@ export interface RecordedCall {
 /** Records the calls and results of concurrent clients, as a history for the consistency checkers. */
 export class HistoryRecorder {
   readonly #clock: Pick<Clock, 'monotonicMs'>
-  readonly #callsMax: number
+  readonly #maxCalls: number
   readonly #sink: ((line: string) => void) | undefined
   readonly #events: HistoryEvent[] = []
   readonly #open = new Set<string>()
@@ -49,7 +46,7 @@ export class HistoryRecorder {
   /** Creates a recorder that timestamps events with `clock`. */
   constructor(clock: Pick<Clock, 'monotonicMs'>, options: HistoryRecorderOptions = {}) {
     this.#clock = clock
-    this.#callsMax = resolveAliases(options, { maxCalls: 'callsMax' }).callsMax ?? 1_000_000
+    this.#maxCalls = options.maxCalls ?? 1_000_000
     this.#sink = options.sink
   }
 
@@ -70,7 +67,7 @@ export class HistoryRecorder {
 
   /** Records the start of a call. Use the returned handle to record its outcome. */
   call(process: string, op: string, args: CallArguments = {}): RecordedCall {
-    if (this.#calls >= this.#callsMax) {
+    if (this.#calls >= this.#maxCalls) {
       throw refusal('overloaded', `the history has reached its limit of ${this.#calls} calls; raise maxCalls`)
     }
     assert(!this.#open.has(process), 'a process has one call open at a time', { process, op })

@@ -163,7 +163,7 @@ describe('recording', () => {
   })
 
   test('past its bound it refuses calls, and still takes the returns of those it has', () => {
-    const recorder = new HistoryRecorder(ticking(), { callsMax: 1 })
+    const recorder = new HistoryRecorder(ticking(), { maxCalls: 1 })
     const open = recorder.call('a', 'read')
     expect(() => recorder.call('b', 'read')).toThrowError(expect.objectContaining({ code: 'overloaded' }))
     open.ok(1)

@@ -1,6 +1,4 @@
 import { outlastingTtlMs } from '../../core/block/outages.ts'
-import { isAtLeast, newestRelease, releases } from '../../core/contracts/compatibility.ts'
-import type { Compatibility } from '../../core/contracts/world.ts'
 import { calm, drawConfiguration, type StoreConfiguration } from '../store-simulation/configuration.ts'
 import { diskFaults, type FaultClass, processFaults } from '../world/fault-classes.ts'
 import { drawFaultPlan, type FaultPlan } from '../world/fault-plan.ts'
@@ -51,8 +49,6 @@ export interface RecipeConfiguration {
   readonly things: number
   /** Whether the clients in a process share one `LeaseKeeper`. */
   readonly sharesKeeper: boolean
-  /** The clients' `compatibility`: the newest release, and an older one for every fourth seed. */
-  readonly compatibility?: Compatibility
   /** The clients' `maxOutage`, unless they have the default. */
   readonly maxOutage?: 0 | undefined
   /** The longest event-loop stall during which leases are still renewed, in milliseconds. */
@@ -99,7 +95,6 @@ export function drawRecipeConfiguration(
   const own = faults.filter(
     (name) => localFaults.has(name) && !(name === 'clock-step' && isOfCalendar(recipe)),
   )
-  const compatibility = releaseOfSeed(seed)
   return {
     recipe,
     engine,
@@ -113,8 +108,7 @@ export function drawRecipeConfiguration(
     thinkMsMean: random.pick([20, 200, 1_000]),
     things: random.integer(1, 2),
     sharesKeeper: random.chance(0.5),
-    compatibility,
-    maxOutage: isAtLeast(compatibility, '0.5') ? random.fork('outage').pick([0, undefined]) : undefined,
+    maxOutage: random.fork('outage').pick([0, undefined]),
     maxStallMs: random.pick([1_500, 30_000, 30_000]),
     driftMax: random.pick([0.01, 0.04]),
     stepMsMax: isOfCalendar(recipe) ? 1_000 : 6 * 3_600_000,
@@ -128,16 +122,10 @@ export function drawRecipeConfiguration(
   }
 }
 
-/** Every fourth seed takes its turn among the older settings, from the one that a program without a setting gets. */
-export function releaseOfSeed(seed: number): Compatibility {
-  const older = releases.slice(0, -1).filter((release) => isAtLeast(release, '0.4'))
-  return seed % 4 === 0 ? (older.at((seed / 4) % older.length) as Compatibility) : newestRelease
-}
-
 /** The TTL that the workers of queues and workflows get. */
-export function workTtlMs({ engine, compatibility, maxOutage, ttlMs }: RecipeConfiguration): number {
-  const outlasts = engine === 'cluster' && maxOutage !== 0 && isAtLeast(compatibility, '0.5')
-  return outlastingTtlMs({ compatibility, maxOutageMs: outlasts ? 30_000 : undefined }, ttlMs)
+export function workTtlMs({ engine, maxOutage, ttlMs }: RecipeConfiguration): number {
+  const outlasts = engine === 'cluster' && maxOutage !== 0
+  return outlastingTtlMs({ maxOutageMs: outlasts ? 30_000 : undefined }, ttlMs)
 }
 
 /** Goes by the calendar, and so stands still for as long as the clocks of a majority go back. Clocks of a minority that are hours off: `cron-faults.test.ts`. */

@@ -59,17 +59,10 @@ export class UserProcess {
     })
     const failed = createDeferred<never>()
     failed.promise.catch(() => {})
-    const {
-      engine,
-      compatibility,
-      maxOutage,
-      maxStallMs: maxStall,
-      sharesKeeper,
-    } = this.#options.configuration
-    const opened = { ...base, compatibility }
-    const store = await openStore(opened, this.#name, (error) => failed.reject(error))
+    const { engine, maxOutage, maxStallMs: maxStall, sharesKeeper } = this.#options.configuration
+    const store = await openStore(base, this.#name, (error) => failed.reject(error))
     const scheme = engine === 'local' ? 'file' : 'althing'
-    const { althing, parts } = clientOn({ store, world: opened }, scheme, {
+    const { althing, parts } = clientOn({ store, world: base }, scheme, {
       url: `${scheme}:`,
       maxOutage,
       maxStall,

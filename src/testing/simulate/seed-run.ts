@@ -41,7 +41,7 @@ export interface Outcome {
 }
 
 const notesMax = 1_000
-const eventsMax = 1_000_000
+const maxEvents = 1_000_000
 
 /** Runs the scenario once. `points`: only the faults at these points happen. Needs the simulated globals. */
 export async function runSeed(
@@ -66,7 +66,7 @@ class SeedRun implements Stage {
   constructor(settings: RunSettings, seed: number, points: readonly string[] | undefined) {
     this.#settings = settings
     this.simulation = new Simulation({
-      ...{ seed, eventsMax, logCapacity: 0 },
+      ...{ seed, maxEvents, logCapacity: 0 },
       around: (loop, action) => lives.run(this.lives.get(loop), action),
     })
     this.simulation.network.setBase({ delayMsMin: 0.2, delayMsMean: 1 })
@@ -102,7 +102,7 @@ class SeedRun implements Stage {
       .catch((error: SimulationError) =>
         this.fail(
           'test',
-          error.cause ?? (simulation.turn > eventsMax ? unfinished(`after ${eventsMax} events`) : error),
+          error.cause ?? (simulation.turn > maxEvents ? unfinished(`after ${maxEvents} events`) : error),
         ),
       )
     const outcome = {

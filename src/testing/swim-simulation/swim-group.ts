@@ -100,8 +100,8 @@ export class SwimGroup extends MessageNetwork<Packet<SwimMessage, MemberId>, Mem
     place.waiting.length = 0
     place.blockedUntilMs = 0
     const random = new SeededRandom(`${this.#options.seed}/${id}/${place.life}`)
-    const { membersMax = Math.max(10, 2 * this.#options.size) } = this.#options.swim ?? {}
-    const shared = withDefaults({ incarnation: 0, ...this.#options.swim, membersMax }, swim)
+    const { maxMembers = Math.max(10, 2 * this.#options.size) } = this.#options.swim ?? {}
+    const shared = withDefaults({ incarnation: 0, ...this.#options.swim, maxMembers }, swim)
     const options = { ...shared, id: this.#nameOf(id), address: id }
     place.swim = new Swim(options, random, this.#local(place))
     this.#arm(place)

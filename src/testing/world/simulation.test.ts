@@ -146,7 +146,7 @@ describe('the simulation', () => {
   })
 
   test('fails past its bound of events', async () => {
-    const simulation = new Simulation({ seed: 1, eventsMax: 1_000 })
+    const simulation = new Simulation({ seed: 1, maxEvents: 1_000 })
     simulation.process('p', (world) => {
       const spin = (): void => world.timers.immediate(spin)
       spin()

@@ -1,6 +1,5 @@
 import { assert } from '../../core/base/assert.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { drive } from './driver.ts'
 import { type ScheduledEvent, VirtualTime } from './virtual-time.ts'
@@ -21,8 +20,6 @@ export interface SimulationOptions {
   readonly onEvent?: (event: LoggedEvent) => void
   /** Fails the run after this many events, to catch endless loops. Default: 50 million. */
   readonly maxEvents?: number
-  /** @deprecated Use `maxEvents`. */
-  readonly eventsMax?: number
   /** Wraps each event handler, given the event loop's name. It must call `action` once, synchronously. */
   readonly around?: (loop: string, action: () => void) => void
 }
@@ -48,7 +45,7 @@ export class Simulation {
   readonly #root: SeededRandom
   readonly #time = new VirtualTime()
   readonly #processes = new Map<string, SimulatedProcess>()
-  readonly #eventsMax: number
+  readonly #maxEvents: number
   #turn = 0
   #current: SimulatedLoop | undefined
   #failure: SimulationError | undefined
@@ -58,7 +55,7 @@ export class Simulation {
   constructor(options: SimulationOptions) {
     this.seed = options.seed
     this.around = options.around
-    this.#eventsMax = resolveAliases(options, { maxEvents: 'eventsMax' }).eventsMax ?? 50_000_000
+    this.#maxEvents = options.maxEvents ?? 50_000_000
     this.#root = new SeededRandom(options.seed)
     this.log = new EventLog(options.logCapacity ?? 200, options.onEvent)
     this.network = new SimulatedNetwork(this)
@@ -198,9 +195,9 @@ export class Simulation {
     if (action === undefined) return false
     this.#turn++
     this.#current = undefined
-    if (this.#turn > this.#eventsMax)
+    if (this.#turn > this.#maxEvents)
       this.fail(
-        `the simulation ran more than ${this.#eventsMax} events; look for an endless loop, or raise maxEvents`,
+        `the simulation ran more than ${this.#maxEvents} events; look for an endless loop, or raise maxEvents`,
       )
     else this.#perform(action)
     return true

@@ -5,7 +5,7 @@ import { type FuzzTarget, PropertyViolation } from '../fuzz-target.ts'
 import { HTTPParser, methods } from './node-http-parser.ts'
 
 const headBytesMax = 16 * 1024
-const bounds = { requestBodyBytesMax: 1_000, replayBytesMax: 1_000 }
+const bounds = { maxRequestBodyBytes: 1_000, maxReplayBytes: 1_000 }
 
 interface Reading {
   readonly method: string

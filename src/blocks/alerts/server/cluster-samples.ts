@@ -1,5 +1,4 @@
 import { z } from 'zod'
-import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { checkedDocument } from '../../../core/block/checked-document.ts'
 import type { OperatorCall, Plain } from '../../../cluster/operating/operator-calls.ts'
 import type { MemberClients } from '../../../server/http/cluster/member-clients.ts'
@@ -34,9 +33,8 @@ export async function samplesOfAll(
     try {
       const answer = await members.call(member, (client) => client.operate(call, names))
       return [up(1), ...(answer as unknown as readonly Sample[])]
-    } catch (error) {
-      // An older version answers, but knows no such call.
-      return [up(isAlthingError(error, 'incompatible-peer') ? 1 : 0)]
+    } catch {
+      return [up(0)]
     }
   })
   return (await Promise.all(all)).flat()

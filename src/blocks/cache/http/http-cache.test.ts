@@ -338,7 +338,7 @@ describe.each([
   test('sends a long response whole, which is not kept', async () => {
     const { ask, called } = await start(
       () => new Response('x'.repeat(100_000), { headers: { 'cache-control': 'max-age=60' } }),
-      { bodyBytesMax: 99_999 },
+      { maxBodyBytes: 99_999 },
     )
     for (const _ of [1, 2]) expect(await textOf(ask('/'))).toHaveLength(100_000)
     expect(called).toHaveBeenCalledTimes(2)
@@ -449,7 +449,7 @@ test('a host that would pass for another page is not cached', async () => {
 })
 
 test('options that cannot be are refused', () => {
-  expect(() => createHttpCache({ world, bytesMax: 0 })).toThrow(/bytesMax.*0/)
+  expect(() => createHttpCache({ world, maxBytes: 0 })).toThrow(/maxBytes.*0/)
   expect(() => createHttpCache({ world, loadWait: 'soon' })).toThrow(/loadWait.*soon/)
 })
 

@@ -1,7 +1,5 @@
 import { checkOptionNames } from '../../../core/contracts/call-options.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
-import { resolveAliases } from '../../../core/contracts/option-aliases.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { withDefaults } from '../../../core/base/with-defaults.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
@@ -14,17 +12,13 @@ import { memoryStorage, type SharedPage, sharedStorage } from './page-storage.ts
 
 export interface HttpCacheOptions {
   /** The clock, randomness, network and disk in use, real or simulated. */
-  readonly world: Pick<World, 'clock' | 'random' | 'timers' | 'logger' | 'compatibility'>
+  readonly world: Pick<World, 'clock' | 'random' | 'timers' | 'logger'>
   /** A cache from `althing.caches`, to share responses between processes. Default: this process's memory. */
   readonly cache?: Cache<SharedPage>
   /** The memory limit in bytes, if no `cache` is given. Default 64 MiB. */
   readonly maxBytes?: number
-  /** @deprecated Use `maxBytes`. */
-  readonly bytesMax?: number
   /** The size of the largest body to cache, in bytes. Default 1 MiB. */
   readonly maxBodyBytes?: number
-  /** @deprecated Use `maxBodyBytes`. */
-  readonly bodyBytesMax?: number
   /**
    * How long a request waits for a concurrent load of the same page before it calls the handler itself.
    * Default `'5m'`.
@@ -34,10 +28,9 @@ export interface HttpCacheOptions {
 
 /** The default values of the options. */
 export const httpCacheDefaults = {
-  bytesMax: 64 * 1024 * 1024,
-  bodyBytesMax: 1024 * 1024,
-  /** @deprecated The default of earlier releases. It is now `'5m'`. */
-  loadWait: '10s',
+  maxBytes: 64 * 1024 * 1024,
+  maxBodyBytes: 1024 * 1024,
+  loadWait: '5m',
 } as const
 
 /** Keeps responses for as long as their own `Cache-Control` says (RFC 9111), for all clients. */
@@ -56,19 +49,16 @@ export interface HttpCache {
 
 /** Creates an HTTP response cache. Throws `invalid-argument` if an option is invalid. */
 export function createHttpCache(given: HttpCacheOptions): HttpCache {
-  const options = withDefaults(
-    httpCacheDefaults,
-    resolveAliases(given, { maxBytes: 'bytesMax', maxBodyBytes: 'bodyBytesMax' }),
-  )
+  const options = withDefaults(httpCacheDefaults, given)
   const { world, cache } = options
   checkOptionNames(options, [...Object.keys(httpCacheDefaults), 'world', 'cache'])
-  const bytesMax = wholeNumber('bytesMax', options.bytesMax, 1, Number.MAX_SAFE_INTEGER)
+  const maxBytes = wholeNumber('maxBytes', options.maxBytes, 1, Number.MAX_SAFE_INTEGER)
   const pages = new PageCache(
     world,
-    cache === undefined ? memoryStorage(world, bytesMax) : sharedStorage(cache),
+    cache === undefined ? memoryStorage(world, maxBytes) : sharedStorage(cache),
     {
-      bodyBytesMax: wholeNumber('bodyBytesMax', options.bodyBytesMax, 0, 2 ** 30),
-      loadWaitMs: durationArgument('loadWait', given.loadWait ?? (keeps(world, 'load-wait') ? '10s' : '5m')),
+      maxBodyBytes: wholeNumber('maxBodyBytes', options.maxBodyBytes, 0, 2 ** 30),
+      loadWaitMs: durationArgument('loadWait', options.loadWait),
     },
   )
   return {

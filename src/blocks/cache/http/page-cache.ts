@@ -12,7 +12,7 @@ import type { PageStorage } from './page-storage.ts'
 import { matching, selectionOf, type StoredPage, type StoredResponse } from './stored-response.ts'
 
 export interface PageCacheOptions {
-  readonly bodyBytesMax: number
+  readonly maxBodyBytes: number
   /** So long a request waits for the load of another. */
   readonly loadWaitMs: number
 }
@@ -146,7 +146,7 @@ export class PageCache {
     const over = createDeferred<LoadEnd['outcome']>()
     const load = new PageLoad(request, {
       clock: this.#world.clock,
-      bodyBytesMax: this.#options.bodyBytesMax,
+      maxBodyBytes: this.#options.maxBodyBytes,
       stored,
       isPlain,
       ended: (end) => {

@@ -21,7 +21,7 @@ const restMs = 1_000
 
 export interface PageLoadOptions {
   readonly clock: Pick<Clock, 'wallMs'>
-  readonly bodyBytesMax: number
+  readonly maxBodyBytes: number
   /** What is to be validated, or to stand in for an error. */
   readonly stored: StoredResponse | undefined
   /** The handler gets the client's own conditions, and the client its answer. */
@@ -79,7 +79,7 @@ export class PageLoad {
     this.#bytes += chunk.length
     // A writer may use its buffer again.
     this.#chunks.push(new Uint8Array(chunk))
-    if (this.#bytes <= this.#options.bodyBytesMax) return
+    if (this.#bytes <= this.#options.maxBodyBytes) return
     this.#isKept = false
     this.#chunks.length = 0
     this.#finish('own')

@@ -20,24 +20,24 @@ export type SharedPage = readonly (Omit<StoredResponse, 'body'> & {
 
 /** With headers, and a third more as text, this is within the bound of a value in a store. */
 export const sharedBytesMax = 700 * 1_024
-const entriesMax = 1_000_000
+const maxEntries = 1_000_000
 /** What a response takes besides its body, with its headers. */
 const headBytes = 1_024
 
 export function memoryStorage(
   world: Pick<World, 'clock' | 'random' | 'timers'>,
-  bytesMax: number,
+  maxBytes: number,
 ): PageStorage {
   const pages = createMemoryCache<StoredPage>({
     world,
-    entriesMax,
-    weightMax: bytesMax,
+    maxEntries,
+    maxWeight: maxBytes,
     weigh: (page) => page.reduce((sum, { body }) => sum + body.length + headBytes, 0),
   })
   return {
-    pageBytesMax: bytesMax,
+    pageBytesMax: maxBytes,
     get: (key) => pages.get(key),
-    set: (key, page, ttlMs) => pages.set(key, page, { ttlMs }),
+    set: (key, page, ttlMs) => pages.set(key, page, { ttl: ttlMs }),
     delete: (key) => pages.delete(key),
   }
 }

@@ -49,13 +49,13 @@ class ListModel {
   readonly left: Log = []
   entries: { key: string; value: number; weight: number }[] = []
   readonly #isLru: boolean
-  readonly #entriesMax: number
-  readonly #weightMax: number
+  readonly #maxEntries: number
+  readonly #maxWeight: number
 
-  constructor(isLru: boolean, entriesMax: number, weightMax: number) {
+  constructor(isLru: boolean, maxEntries: number, maxWeight: number) {
     this.#isLru = isLru
-    this.#entriesMax = entriesMax
-    this.#weightMax = weightMax
+    this.#maxEntries = maxEntries
+    this.#maxWeight = maxWeight
   }
 
   get weight(): number {
@@ -72,7 +72,7 @@ class ListModel {
   set(key: string, value: number, weight: number): void {
     const earlier = this.entries.find((each) => each.key === key)
     if (earlier !== undefined) this.left.push(['replaced', key, earlier.value])
-    if (weight > this.#weightMax) {
+    if (weight > this.#maxWeight) {
       this.entries = this.entries.filter((each) => each !== earlier)
       this.left.push(['evicted', key, value])
       return
@@ -80,7 +80,7 @@ class ListModel {
     if (earlier === undefined) this.entries.push({ key, value, weight })
     else Object.assign(earlier, { value, weight })
     this.get(key)
-    while (this.entries.length > this.#entriesMax || this.weight > this.#weightMax) {
+    while (this.entries.length > this.#maxEntries || this.weight > this.#maxWeight) {
       const { key: oldKey, value: oldValue } = this.entries.shift() as (typeof this.entries)[0]
       this.left.push(['evicted', oldKey, oldValue])
     }
@@ -105,9 +105,9 @@ describe.each(['lru', 'fifo'] as const)('%s', (policy) => {
       fc.record({ do: fc.constant('delete' as const), key: someKey, weight: fc.constant(1) }),
     )
     fc.assert(
-      fc.property(fc.integer({ min: 1, max: 8 }), fc.array(step, { maxLength: 200 }), (entriesMax, steps) => {
-        const { cache, left } = createLogged({ policy, entriesMax, weightMax: 20 })
-        const model = new ListModel(policy === 'lru', entriesMax, 20)
+      fc.property(fc.integer({ min: 1, max: 8 }), fc.array(step, { maxLength: 200 }), (maxEntries, steps) => {
+        const { cache, left } = createLogged({ policy, maxEntries, maxWeight: 20 })
+        const model = new ListModel(policy === 'lru', maxEntries, 20)
         for (const [value, { do: what, key, weight }] of steps.entries()) {
           if (what === 'set') {
             cache.set(key, value, { weight })
@@ -154,7 +154,7 @@ test('entries end when a plain table of times says so', () => {
         if (what === 'delete') expect(cache.delete(key)).toBe(model.delete(key))
         if (what === 'delete' && known !== undefined) reasons.set(known.value, 'deleted')
         if (what !== 'set') continue
-        cache.set(key, value, { ttlMs, idleMs })
+        cache.set(key, value, { ttl: ttlMs, idle: idleMs })
         if (known !== undefined) reasons.set(known.value, 'replaced')
         model.set(key, { value, endsMs: nowMs + ttlMs, idleMs, usedMs: nowMs })
       }
@@ -166,8 +166,8 @@ test('entries end when a plain table of times says so', () => {
 })
 
 test('entries that have ended make room without being asked for', () => {
-  const { cache, pass } = createLogged({ entriesMax: 1_000 })
-  for (let key = 0; key < 500; key++) cache.set(`short-${key}`, key, { ttlMs: 10 })
+  const { cache, pass } = createLogged({ maxEntries: 1_000 })
+  for (let key = 0; key < 500; key++) cache.set(`short-${key}`, key, { ttl: 10 })
   pass(10)
   for (let key = 0; key < 260; key++) cache.set(`long-${key}`, key)
   expect([cache.size, cache.stats.expired]).toEqual([260, 500])
@@ -196,7 +196,7 @@ function hits(
 test('LRU has the hits of lru-cache, and W-TinyLFU more where keys are asked for once', () => {
   const keys = trace(1, 100_000)
   const [lru, lfu] = (['lru', 'lfu'] as const).map((policy) =>
-    hits(createLogged({ policy, entriesMax: 500 }).cache, keys),
+    hits(createLogged({ policy, maxEntries: 500 }).cache, keys),
   ) as [number, number]
   expect(lru).toBe(hits(new LRUCache<string, number>({ max: 500 }), keys))
   expect(lfu / keys.length).toBeGreaterThan(lru / keys.length + 0.03)
@@ -209,7 +209,7 @@ test('W-TinyLFU learns to keep the newest where only they are asked for again', 
     (_, at) => `key-${Math.floor(at / 2) - (at % 2) * random.integer(0, 300)}`,
   )
   const [lru, lfu] = (['lru', 'lfu'] as const).map((policy) => {
-    const { cache } = createLogged({ policy, entriesMax: 400 })
+    const { cache } = createLogged({ policy, maxEntries: 400 })
     hits(cache, keys.slice(0, 100_000))
     return hits(cache, keys.slice(100_000))
   }) as [number, number]
@@ -223,8 +223,8 @@ test('W-TinyLFU stays within its bounds and loses nothing from its account', () 
     weight: fc.integer({ min: 1, max: 30 }),
   })
   fc.assert(
-    fc.property(fc.integer({ min: 1, max: 20 }), fc.array(step, { maxLength: 300 }), (entriesMax, steps) => {
-      const { cache, left } = createLogged({ policy: 'lfu', entriesMax, weightMax: 100 })
+    fc.property(fc.integer({ min: 1, max: 20 }), fc.array(step, { maxLength: 300 }), (maxEntries, steps) => {
+      const { cache, left } = createLogged({ policy: 'lfu', maxEntries, maxWeight: 100 })
       const last = new Map<string, number>()
       for (const [value, { do: what, key, weight }] of steps.entries()) {
         if (what === 'get') expect([undefined, last.get(key)]).toContain(cache.get(key))
@@ -232,7 +232,7 @@ test('W-TinyLFU stays within its bounds and loses nothing from its account', () 
         if (what !== 'set') continue
         cache.set(key, value, { weight })
         last.set(key, value)
-        expect(cache.size).toBeLessThanOrEqual(entriesMax)
+        expect(cache.size).toBeLessThanOrEqual(maxEntries)
         expect(cache.weight).toBeLessThanOrEqual(100)
       }
       expectAccount(cache, left)
@@ -249,7 +249,7 @@ test.each(['lru', 'lfu', 'fifo'] as const)(
     const cache: MemoryCache<number> = createMemoryCache<number>({
       world,
       policy,
-      entriesMax: 10,
+      maxEntries: 10,
       onEvict: (key, value) => {
         if (value < 1_000) cache.set(key, value + 1_000)
         else cache.delete(`key-${value % 7}`)
@@ -270,7 +270,7 @@ test('an entry may be set anew when it ends, also while it is being set', () => 
       if (value < 100) cache.set(key, value + 100)
     },
   })
-  for (const key of ['a', 'b', 'c']) cache.set(key, 1, { ttlMs: 10 })
+  for (const key of ['a', 'b', 'c']) cache.set(key, 1, { ttl: 10 })
   pass(10)
   cache.set('a', 2)
   expect([...cache.keys()].toSorted()).toEqual(['a', 'b', 'c'])
@@ -285,10 +285,10 @@ describe('bad input', () => {
 
   test.each([
     ['policy', { policy: 'lifo' as 'lru' }],
-    ['entriesMax', { entriesMax: 0 }],
-    ['weightMax', { weightMax: Number.NaN }],
-    ['ttlMs', { ttlMs: 0 }],
-    ['idleMs', { idleMs: -1 }],
+    ['maxEntries', { maxEntries: 0 }],
+    ['maxWeight', { maxWeight: Number.NaN }],
+    ['ttl', { ttl: 0 }],
+    ['idle', { idle: -1 }],
   ])('%s of a cache', (field, options) => {
     expect(() => createMemoryCache({ world, ...options })).toThrow(`${field} is `)
   })
@@ -297,8 +297,8 @@ describe('bad input', () => {
     ['key', () => cache.set(7 as unknown as string, 1)],
     ['value', () => cache.set('a', undefined)],
     ['weight', () => cache.set('a', 1, { weight: 1.5 })],
-    ['ttlMs', () => cache.set('a', 1, { ttlMs: Number.NaN })],
-    ['idleMs', () => cache.set('a', 1, { idleMs: 0 })],
+    ['ttl', () => cache.set('a', 1, { ttl: Number.NaN })],
+    ['idle', () => cache.set('a', 1, { idle: 0 })],
   ])('%s of an entry, which changes nothing', (field, set) => {
     expect(set).toThrow(`${field} is `)
     expect([cache.size, cache.stats.sets]).toEqual([0, 0])

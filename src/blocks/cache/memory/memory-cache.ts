@@ -1,7 +1,7 @@
 import type { Duration } from '../../../core/base/duration.ts'
-import { callOptions } from '../../../core/contracts/call-options.ts'
-import { resolveAliases } from '../../../core/contracts/option-aliases.ts'
+import { checkOptionNames } from '../../../core/contracts/call-options.ts'
 import { type Defaulted, withDefaults } from '../../../core/base/with-defaults.ts'
+import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { World } from '../../../core/contracts/world.ts'
@@ -9,7 +9,6 @@ import { EntryTimes } from './entry-times.ts'
 import { type EvictionOrder, FirstInFirstOut, firstSlot, LeastRecentlyUsed } from './eviction-order.ts'
 import { slotsAtFirst, withRoom } from './slot-numbers.ts'
 import { TinyLfu } from './tiny-lfu.ts'
-import type { Lenient } from '../../../core/base/lenient.ts'
 
 /** A cache in the memory of this process. Every operation takes constant time. */
 export interface MemoryCache<V> {
@@ -39,13 +38,9 @@ export interface MemoryCache<V> {
 
 export interface EntryOptions {
   /** This entry's TTL. Default: the cache's `ttl`. */
-  readonly ttl?: Lenient<Duration>
-  /** @deprecated Use `ttl`. */
-  readonly ttlMs?: number | undefined
+  readonly ttl?: Duration | undefined
   /** The entry expires after this long without use. Default: the cache's `idle`. */
-  readonly idle?: Lenient<Duration>
-  /** @deprecated Use `idle`. */
-  readonly idleMs?: number | undefined
+  readonly idle?: Duration | undefined
   /** The entry's weight. It overrides the cache's `weigh` function. */
   readonly weight?: number | undefined
 }
@@ -67,7 +62,7 @@ export interface MemoryCacheOptions<V> {
    * The clock and randomness to use. Include `timers` for faster reads: without them, every `get` reads the
    * clock.
    */
-  readonly world: Pick<World, 'clock' | 'random'> & Partial<Pick<World, 'timers' | 'compatibility'>>
+  readonly world: Pick<World, 'clock' | 'random'> & Partial<Pick<World, 'timers'>>
   /**
    * The eviction policy: least recently used (`lru`), least frequently used (`lfu`) or oldest first (`fifo`).
    * Default `lru`.
@@ -75,20 +70,12 @@ export interface MemoryCacheOptions<V> {
   readonly policy?: CachePolicy | undefined
   /** The maximum number of entries in memory. Default 1,000. */
   readonly maxEntries?: number | undefined
-  /** @deprecated Use `maxEntries`. */
-  readonly entriesMax?: number | undefined
   /** The maximum total weight of all entries, as measured by `weigh`. Default: no limit. */
   readonly maxWeight?: number | undefined
-  /** @deprecated Use `maxWeight`. */
-  readonly weightMax?: number | undefined
   /** The TTL of entries, or `Infinity` for no expiry. Default `'5m'`. */
-  readonly ttl?: Lenient<Duration>
-  /** @deprecated Use `ttl`. */
-  readonly ttlMs?: number | undefined
+  readonly ttl?: Duration | undefined
   /** An entry expires after this long without `get` or `set`. Default: never. */
-  readonly idle?: Lenient<Duration>
-  /** @deprecated Use `idle`. */
-  readonly idleMs?: number | undefined
+  readonly idle?: Duration | undefined
   /**
    * Returns an entry's weight as an integer, such as its size in bytes; 0 counts as 1. Default: 1 for every
    * entry.
@@ -101,25 +88,27 @@ export interface MemoryCacheOptions<V> {
 /** The default values of the options. */
 export const memoryCacheDefaults = {
   policy: 'lru',
-  entriesMax: 1_000,
-  weightMax: Number.POSITIVE_INFINITY,
-  ttlMs: 300_000,
-  idleMs: Number.POSITIVE_INFINITY,
+  maxEntries: 1_000,
+  maxWeight: Number.POSITIVE_INFINITY,
+  ttl: '5m',
+  idle: Number.POSITIVE_INFINITY,
 } as const
 
 /** The most that a `Map` can hold, less one for the entry that is being added. */
 const entriesLimit = 2 ** 24 - 1
-const entryOptionNames = ['ttlMs', 'idleMs', 'weight']
+const entryOptionNames = ['ttl', 'idle', 'weight']
 const entryWeightMax = 2 ** 32 - 1
 
 /** Throws `invalid-argument`. */
 export function createMemoryCache<V>(options: MemoryCacheOptions<V>): MemoryCache<V> {
-  return new SlottedCache(resolveAliases(options, { maxEntries: 'entriesMax', maxWeight: 'weightMax' }))
+  return new SlottedCache(options)
 }
 
 /** Each entry has a slot: the place of its key, value, weight and times in arrays. */
 class SlottedCache<V> implements MemoryCache<V> {
   readonly #options: Defaulted<typeof memoryCacheDefaults, MemoryCacheOptions<V>>
+  readonly #ttlMs: number
+  readonly #idleMs: number
   readonly #slots = new Map<string, number>()
   readonly #free: number[] = []
   readonly #keys: (string | undefined)[] = Array.from({ length: firstSlot }, () => undefined)
@@ -133,9 +122,11 @@ class SlottedCache<V> implements MemoryCache<V> {
   readonly #stats = { hits: 0, misses: 0, sets: 0, evicted: 0, expired: 0, idle: 0, replaced: 0, deleted: 0 }
 
   constructor(options: MemoryCacheOptions<V>) {
-    options = callOptions(options, [...Object.keys(memoryCacheDefaults), 'world', 'weigh', 'onEvict'])
+    checkOptionNames(options, [...Object.keys(memoryCacheDefaults), 'world', 'weigh', 'onEvict'])
     this.#options = withDefaults(memoryCacheDefaults, options)
     checkOptions(this.#options)
+    this.#ttlMs = lifetimeMs('ttl', this.#options.ttl)
+    this.#idleMs = lifetimeMs('idle', this.#options.idle)
     this.#times = new EntryTimes(options.world)
     this.#order = this.#createOrder()
   }
@@ -175,24 +166,25 @@ class SlottedCache<V> implements MemoryCache<V> {
   }
 
   set(key: string, value: V, options: EntryOptions = {}): void {
-    options = callOptions(options, entryOptionNames)
-    const { ttlMs = this.#options.ttlMs, idleMs = this.#options.idleMs } = options
+    checkOptionNames(options, entryOptionNames)
+    const ttlMs = options.ttl === undefined ? this.#ttlMs : lifetimeMs('ttl', options.ttl)
+    const idleMs = options.idle === undefined ? this.#idleMs : lifetimeMs('idle', options.idle)
     const weighed = options.weight ?? this.#options.weigh?.(value, key) ?? 1
     const weight = weighed === 0 ? 1 : weighed
-    checkEntry(key, value, weight, ttlMs, idleMs)
+    checkEntry(key, value, weight)
     this.#stats.sets++
     this.#sweep()
     let earlier = this.#slots.get(key)
     // Who is told that it has ended may have set it anew.
     if (earlier !== undefined && this.#hasEnded(earlier)) earlier = this.#slots.get(key)
-    if (weight > this.#options.weightMax) {
+    if (weight > this.#options.maxWeight) {
       if (earlier !== undefined) this.#remove(earlier, 'replaced')
       this.#left(key, value, 'evicted')
       return
     }
     if (earlier === undefined) this.#add(key, value, weight, ttlMs, idleMs)
     else this.#replace(earlier, value, weight, ttlMs, idleMs)
-    while (this.size > this.#options.entriesMax || this.#weight > this.#options.weightMax) {
+    while (this.size > this.#options.maxEntries || this.#weight > this.#options.maxWeight) {
       this.#remove(this.#order.next(), 'evicted')
     }
   }
@@ -282,24 +274,21 @@ const policies: readonly CachePolicy[] = ['lru', 'lfu', 'fifo']
 function checkOptions(options: Defaulted<typeof memoryCacheDefaults, MemoryCacheOptions<never>>): void {
   if (!policies.includes(options.policy))
     throw invalidArgument('policy', options.policy, "'lru', 'lfu' or 'fifo'")
-  wholeNumber('entriesMax', options.entriesMax, 1, entriesLimit)
-  if (!(options.weightMax >= 1))
-    throw invalidArgument('weightMax', options.weightMax, 'a number of at least 1')
-  checkTimes(options.ttlMs, options.idleMs)
+  wholeNumber('maxEntries', options.maxEntries, 1, entriesLimit)
+  if (!(options.maxWeight >= 1))
+    throw invalidArgument('maxWeight', options.maxWeight, 'a number of at least 1')
 }
 
-function checkEntry(key: string, value: unknown, weight: number, ttlMs: number, idleMs: number): void {
+function checkEntry(key: string, value: unknown, weight: number): void {
   if (typeof key !== 'string') throw invalidArgument('key', key, 'text')
   if (value === undefined)
     throw invalidArgument('value', value, 'defined, because `get` returns undefined for a missing entry')
   if (!(Number.isInteger(weight) && weight >= 1 && weight <= entryWeightMax))
     wholeNumber('weight', weight, 1, entryWeightMax)
-  checkTimes(ttlMs, idleMs)
 }
 
-function checkTimes(ttlMs: number, idleMs: number): void {
-  if (typeof ttlMs !== 'number' || !(ttlMs > 0))
-    throw invalidArgument('ttlMs', ttlMs, 'a positive number of milliseconds')
-  if (typeof idleMs !== 'number' || !(idleMs > 0))
-    throw invalidArgument('idleMs', idleMs, 'a positive number of milliseconds')
+function lifetimeMs(field: string, given: Duration): number {
+  const ms = given === Number.POSITIVE_INFINITY ? given : Math.ceil(durationArgument(field, given))
+  if (ms === 0) throw invalidArgument(field, given, 'more than 0')
+  return ms
 }

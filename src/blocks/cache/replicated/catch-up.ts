@@ -7,7 +7,7 @@ import type { ReplicaMessage } from './replica-message.ts'
 export interface CatchUpOptions {
   readonly world: Pick<World, 'clock' | 'timers'>
   /** Of the whole cache. */
-  readonly bytesMax: number
+  readonly maxBytes: number
   /** Monotonic. */
   readonly deadlineMs: number
   nextAsk(): number
@@ -36,7 +36,7 @@ export class CatchUp {
 
   /** True when both members have all that either had at the start. */
   async run(compare: ReplicaMessage): Promise<boolean> {
-    const leaves = Math.ceil((fanOut ** 2 * batchBytes) / this.#options.bytesMax)
+    const leaves = Math.ceil((fanOut ** 2 * batchBytes) / this.#options.maxBytes)
     // The last batch is empty. It confirms the entries that the member has asked for.
     for (let batch = [compare]; await this.#confirm(batch); batch = this.#pending.splice(0, leaves))
       if (batch.length + this.#pending.length === 0) return true

@@ -7,7 +7,7 @@ import { HybridClock, type HybridTimestamp, hybridWallMs } from '../../../protoc
  */
 export class GroupClock {
   readonly #clock: Clock
-  readonly #hybrid = new HybridClock({ skewMsMax: 2 ** 47 })
+  readonly #hybrid = new HybridClock({ maxSkewMs: 2 ** 47 })
   #offsetMs: number
   /** Whether the time is already the group's, or was used. Until then a wrong wall clock here does nobody harm. */
   #isSettled = false

@@ -2,7 +2,7 @@
 import type { Membership } from '../../membership/membership.ts'
 
 export const cacheTagPrefix = 'cache/'
-/** Present if the member's caches accept peer keys, which releases 0.1 and 0.2 do not. */
+/** Present if the member's caches accept peer keys. */
 const tlsTag = 'cache-tls'
 
 /** The other members' addresses for a cache, and whether each accepts TLS. */

@@ -13,8 +13,8 @@ export interface ReplicaOptions {
   /** Of concurrent versions only the newest stays; otherwise all do, until a write that knows them. */
   readonly keepsNewestOnly: boolean
   readonly ttlMs: number
-  readonly entriesMax: number
-  readonly bytesMax: number
+  readonly maxEntries: number
+  readonly maxBytes: number
   /** Told of each time that versions met here which did not know of each other. */
   readonly decided?: (decision: Decision) => void
 }
@@ -225,11 +225,11 @@ export class Replica {
 
   /** Raises the floor to where time and bounds have it, and drops what is below. */
   #tidy(): void {
-    const { clock, ttlMs, entriesMax, bytesMax } = this.#options
+    const { clock, ttlMs, maxEntries, maxBytes } = this.#options
     const expired = clock.ago(ttlMs)
     if (expired > this.#floor) this.#floor = expired
     for (let oldest = this.#oldest.peek(); oldest !== undefined; oldest = this.#oldest.peek()) {
-      const isFull = this.#held.size > entriesMax || this.#bytes > bytesMax
+      const isFull = this.#held.size > maxEntries || this.#bytes > maxBytes
       if (!isFull && oldest.stamp > this.#floor) return
       this.#oldest.pop()
       const held = this.#held.get(oldest.key)

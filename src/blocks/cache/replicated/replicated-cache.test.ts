@@ -28,8 +28,8 @@ describe('a replicated cache', () => {
     return cache
   }
 
-  test('gives each reader its own copy under 0.5', async () => {
-    const parts = { world: { ...world, compatibility: '0.5' as const }, members: await member('a') }
+  test('gives each reader its own copy', async () => {
+    const parts = { world, members: await member('a') }
     const cache = await openReplicatedCache<string[]>(parts, { name: 'carts' })
     open.push(cache)
     cache.set('ada', ['tea'])
@@ -119,7 +119,7 @@ describe('a replicated cache', () => {
   })
 
   test('makes room by dropping the oldest writes, at all members', async () => {
-    const [a, b] = await pair<number>({ entriesMax: 10 })
+    const [a, b] = await pair<number>({ maxEntries: 10 })
     for (let i = 0; i < 30; i++) a.set(`key-${i}`, i)
     const newest = Array.from({ length: 10 }, (_, i) => `key-${20 + i}`)
     expect([...a.keys()].toSorted()).toEqual(newest)
@@ -179,8 +179,8 @@ describe('a replicated cache', () => {
       name: { name: '' },
       resolve: { resolve: 'first' as 'siblings' },
       ttl: { ttl: 5 },
-      entriesMax: { entriesMax: 0 },
-      bytesMax: { bytesMax: 10 },
+      maxEntries: { maxEntries: 0 },
+      maxBytes: { maxBytes: 10 },
       compareEvery: { compareEvery: 0 },
       secret: { listen: '0.0.0.0:0' },
       tags: { name: '/'.repeat(200) },

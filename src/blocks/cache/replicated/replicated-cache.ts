@@ -1,10 +1,9 @@
-import { checkOptionNames, type Setting } from '../../../core/contracts/call-options.ts'
+import { checkOptionNames } from '../../../core/contracts/call-options.ts'
 import { createDeferred } from '../../../core/base/deferred.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import { hostsOf, isLoopback } from '../../../core/contracts/address.ts'
-import { resolveAliases } from '../../../core/contracts/option-aliases.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { asAlthingError, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { callListener, logUserError } from '../../../core/contracts/log-user-error.ts'
@@ -12,7 +11,6 @@ import { valueJson, valueDialects } from '../../../core/contracts/values.ts'
 import { abortedError, settledWithin, untilAborted } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import { copyValue } from '../../../core/base/copy-value.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import type { Connection, Timer, World } from '../../../core/contracts/world.ts'
 import { keySegment, randomId } from '../../../core/block/names.ts'
 import { defaultPeerAddress, loopbackAddress } from '../../../core/peers/peer-address.ts'
@@ -30,7 +28,7 @@ import { decodeReplicaFrame, encodeReplicaFrame, type ReplicaMessage } from './r
 
 export interface ReplicatedCacheDependencies {
   /** The clock, randomness, network and disk in use, real or simulated. */
-  readonly world: Pick<World, 'clock' | 'timers' | 'random' | 'network' | 'logger' | 'compatibility'>
+  readonly world: Pick<World, 'clock' | 'timers' | 'random' | 'network' | 'logger'>
   /** The membership group. Members that open a cache with the same name share it. */
   readonly members: Membership
 }
@@ -54,12 +52,8 @@ export interface ReplicatedCacheOptions<V> {
   readonly ttl?: Duration
   /** The maximum number of entries. Deleted keys count until `ttl` has passed. Default 100,000. */
   readonly maxEntries?: number
-  /** @deprecated Use `maxEntries`. */
-  readonly entriesMax?: number
   /** The maximum total size of keys and JSON values, in bytes. Default 64 MiB. */
   readonly maxBytes?: number
-  /** @deprecated Use `maxBytes`. */
-  readonly bytesMax?: number
   /** How often this member syncs with another to recover lost updates. Default one second. */
   readonly compareEvery?: Duration
   /** `host:port` for the other members. Default: a free port on the membership's address with a `secret`, and on loopback without. */
@@ -108,7 +102,7 @@ export interface ReplicatedCacheStats {
 export const replicatedCacheLimits = { keyBytesMax: 1_024, valueBytesMax: 256 * 1_024 } as const
 
 const optionNames = [
-  ...['name', 'resolve', 'ttl', 'entriesMax', 'bytesMax', 'compareEvery', 'onConflict'],
+  ...['name', 'resolve', 'ttl', 'maxEntries', 'maxBytes', 'compareEvery', 'onConflict'],
   ...['listen', 'advertise', 'secret', 'isInsecure'],
 ]
 const catchUpMsMax = { open: 30_000, close: 5_000 }
@@ -150,7 +144,6 @@ export async function openReplicatedCache<V>(
  */
 export class ReplicatedCache<V, Read = V> {
   readonly #world: ReplicatedCacheDependencies['world']
-  readonly #sharesValues: boolean
   readonly #members: Membership
   readonly #options: ReplicatedCacheOptions<V>
   readonly #tag: string
@@ -162,7 +155,7 @@ export class ReplicatedCache<V, Read = V> {
   readonly #changed = new Set<string>()
   readonly #asked = new Map<number, () => void>()
   readonly #catchUps = new Map<Connection, CatchUp>()
-  readonly #bytesMax: number
+  readonly #maxBytes: number
   readonly #hasTls: boolean
   #asks = 0
   #conflicts = 0
@@ -176,10 +169,8 @@ export class ReplicatedCache<V, Read = V> {
   #closed: Promise<void> | undefined
 
   /** Use {@link openReplicatedCache}. */
-  constructor({ world, members }: ReplicatedCacheDependencies, given: ReplicatedCacheOptions<V>) {
-    const options = resolveAliases(given, { maxEntries: 'entriesMax', maxBytes: 'bytesMax' })
+  constructor({ world, members }: ReplicatedCacheDependencies, options: ReplicatedCacheOptions<V>) {
     checkOptionNames(options, optionNames)
-    this.#sharesValues = keeps(world, 'cache-copies')
     const { name, resolve = 'last-writer', listen = loopbackAddress, secret } = options
     if (typeof resolve !== 'function' && resolve !== 'last-writer' && resolve !== 'siblings')
       throw invalidArgument(
@@ -193,14 +184,14 @@ export class ReplicatedCache<V, Read = V> {
     this.#tag = cacheTagPrefix + keySegment('name', name)
     this.#compareMs = durationArgument('compareEvery', options.compareEvery ?? 1_000, 10)
     this.#seal = createSeal(world.random, { ...options, listen, group: this.#tag })
-    this.#bytesMax = wholeNumber('bytesMax', options.bytesMax ?? 64 * 1_024 ** 2, 1_024 ** 2, 2 ** 40)
+    this.#maxBytes = wholeNumber('maxBytes', options.maxBytes ?? 64 * 1_024 ** 2, 1_024 ** 2, 2 ** 40)
     this.#replica = new Replica({
       clock: new GroupClock(world.clock),
       writer: randomId(world),
       keepsNewestOnly: resolve === 'last-writer',
       ttlMs: durationArgument('ttl', options.ttl ?? 3_600_000, 1_000),
-      entriesMax: wholeNumber('entriesMax', options.entriesMax ?? 100_000, 1, 2 ** 24),
-      bytesMax: this.#bytesMax,
+      maxEntries: wholeNumber('maxEntries', options.maxEntries ?? 100_000, 1, 2 ** 24),
+      maxBytes: this.#maxBytes,
       decided: (decision) => this.#decided(decision),
     })
     const peerKeys =
@@ -245,13 +236,13 @@ export class ReplicatedCache<V, Read = V> {
     return { entries: size, bytes, members: this.#links.dialled.length, conflicts, lost, ...left }
   }
 
-  /** Returns this member's value, which is never older than one it returned before. Mutate it only under `compatibility: '0.5'`, which returns a copy. */
+  /** Returns a copy of this member's value, which is never older than one it returned before. */
   get(key: string): Read | undefined {
     this.#assertOpen()
     const held = this.#replica.get(key)
     if (held === undefined) return undefined
     held.view ??= { value: this.#resolved(held.entry.versions) }
-    return (this.#sharesValues ? held.view.value : copyValue(held.view.value)) as Read | undefined
+    return copyValue(held.view.value) as Read | undefined
   }
 
   /**
@@ -259,7 +250,7 @@ export class ReplicatedCache<V, Read = V> {
    * `closed`.
    */
   set(key: string, value: V): void {
-    this.#write(key, jsonOf(this.#world, value))
+    this.#write(key, jsonOf(value))
   }
 
   /** Deletes an entry, and returns whether it existed. */
@@ -370,7 +361,7 @@ export class ReplicatedCache<V, Read = V> {
   async #catchUp(connection: Connection, deadlineMs: number): Promise<boolean> {
     const catchUp = new CatchUp({
       world: this.#world,
-      bytesMax: this.#bytesMax,
+      maxBytes: this.#maxBytes,
       deadlineMs,
       nextAsk: () => ++this.#asks,
       // Batches are bounded, and a dropped ping would end the catch-up.
@@ -515,7 +506,7 @@ function checkKey(key: string): void {
     throw invalidArgument('key', key, `a string of 1 to ${keyBytesMax} bytes`)
 }
 
-function jsonOf(world: Setting, value: unknown): string {
+function jsonOf(value: unknown): string {
   const text = valueJson('value', checkLoss('value', value), valueDialects.internal)
   if (text === '') throw invalidArgument('value', value, 'a JSON value')
   const bytes = Buffer.byteLength(text)

@@ -75,7 +75,7 @@ class CacheRun {
   readonly #shared: {
     readonly keepsNewestOnly: boolean
     readonly ttlMs: number
-    readonly bytesMax: number
+    readonly maxBytes: number
   }
   #violation: string | undefined
 
@@ -87,7 +87,7 @@ class CacheRun {
     this.#shared = {
       keepsNewestOnly: random.chance(0.5),
       ttlMs: random.pick([5_000, 20_000, 3_600_000, 3_600_000]),
-      bytesMax: 1e6,
+      maxBytes: 1e6,
     }
     for (let id = 0; id < nodes; id++) this.#lives.push(this.#born(id))
   }
@@ -114,7 +114,7 @@ class CacheRun {
     })
     const replica = new Replica({
       ...this.#shared,
-      entriesMax: random.pick([4, 1_000, 1_000, 1_000]),
+      maxEntries: random.pick([4, 1_000, 1_000, 1_000]),
       clock,
       writer,
       decided: ({ key, kept: [winner], lost }) => {

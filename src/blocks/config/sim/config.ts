@@ -63,7 +63,7 @@ class ConfigWorkload extends Workload<ConfigReader> {
   }
 
   async use(user: User): Promise<void> {
-    const config = new ConfigService({ ...user, historyMax: 1_000 })
+    const config = new ConfigService({ ...user, maxHistory: 1_000 })
     await repeatedly(user, config, async () => {
       if (await succeeded(user, () => this.#write(user, config), refusals)) this.rounds++
       await pause(user.world, 200)

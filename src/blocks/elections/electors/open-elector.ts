@@ -1,5 +1,4 @@
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
-import { resolveAliases } from '../../../core/contracts/option-aliases.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { PeerKey, World } from '../../../core/contracts/world.ts'
@@ -39,8 +38,6 @@ export interface MemberElectorOptions {
    * later message can cause two leaders. Default 200 ms.
    */
   readonly maxDelay?: Duration
-  /** @deprecated Use `maxDelay`. */
-  readonly delayMax?: Duration
   /**
    * The folder for the election's state. `raft` requires it. With `bully` and `ring`, it prevents a restarted
    * node from reusing a term.
@@ -60,7 +57,6 @@ const optionNames = [
   'members',
   'heartbeat',
   'maxDelay',
-  'delayMax',
   'folder',
   'secret',
 ]
@@ -104,9 +100,8 @@ async function openMachine(
 ): Promise<Elector> {
   const { world, algorithm, election, id, members } = options
   const heartbeatMs = durationArgument('heartbeat', options.heartbeat ?? electionMachineDefaults.heartbeatMs)
-  const resolved = resolveAliases(options, { maxDelay: 'delayMax' })
   // The machines differ in their messages only, which each sends to its like.
-  const machine = createMachine(resolved, heartbeatMs, state) as ElectionMachine<{ from: number; to: number }>
+  const machine = createMachine(options, heartbeatMs, state) as ElectionMachine<{ from: number; to: number }>
   const silenceMsMax = heartbeatsMissedMax * heartbeatMs
   const elector = new MachineElector({ world, algorithm, id, heartbeatMs, silenceMsMax, machine, savedState })
   const transport = new ElectionTransport<{ from: number; to: number }>(
@@ -124,7 +119,7 @@ async function openMachine(
 }
 
 function createMachine(
-  { algorithm, id, members, world, delayMax }: MemberElectorOptions,
+  { algorithm, id, members, world, maxDelay }: MemberElectorOptions,
   heartbeatMs: number,
   state: Uint8Array | undefined,
 ): unknown {
@@ -138,7 +133,7 @@ function createMachine(
       nowMs,
     )
   }
-  const delayMsMax = durationArgument('delayMax', delayMax ?? electionMachineDefaults.delayMsMax)
+  const delayMsMax = durationArgument('maxDelay', maxDelay ?? electionMachineDefaults.delayMsMax)
   const term = state === undefined ? 0 : Standing.termIn(state)
   const machineOptions = { id, members: ids, heartbeatMs, delayMsMax, term, eligible: false }
   return algorithm === 'bully' ? new Bully(machineOptions, nowMs) : new RingElection(machineOptions, nowMs)

@@ -2,7 +2,7 @@ import { unlessTruncated } from '../../../core/contracts/truncated-upload.ts'
 import { decorated } from '../../../core/base/decorated.ts'
 import type { BlobInfo, BlobList, Blobs, ListBlobsOptions } from '../../../core/contracts/blobs.ts'
 import { type Listing, pagedListing } from '../../../core/contracts/listing.ts'
-import { callOptions, callNames, type Setting } from '../../../core/contracts/call-options.ts'
+import { callOptions, callNames } from '../../../core/contracts/call-options.ts'
 import { makeSendable } from '../sendable-body.ts'
 
 /** The result of `openBlobs`. */
@@ -32,7 +32,7 @@ const calls = {
 } satisfies Partial<Record<keyof Blobs, [number, ...string[]]>>
 
 /** Applies the conventions of public calls, so that no engine has to. */
-export function publicBlobs(setting: Setting, blobs: Blobs): OpenBlobs {
+export function publicBlobs(blobs: Blobs): OpenBlobs {
   const checked: Partial<Blobs> = {}
   for (const [name, [at, ...own]] of Object.entries(calls)) {
     const known = [...own, ...callNames]

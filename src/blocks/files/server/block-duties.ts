@@ -18,8 +18,6 @@ import type { OwnedRequest } from '../../../cluster/serving/session-access.ts'
 import type { BackupSource } from '../../../cluster/backup/backup-source.ts'
 import { blockSource } from './held-blocks.ts'
 
-/** The first version of the messages between nodes whose speakers hold blocks. */
-const blocksVersion = 4
 /** Blocks leave so many of their own size free beyond what the log needs, for those that are under way. */
 const blocksReserved = 4
 
@@ -57,7 +55,6 @@ export class BlockDuties implements NodeDuty {
           .filter(({ isLeaving }) => !isLeaving)
           .map((member) => ({ ...member, isConnected: member.id === self || isConnected(member.id) })),
       space: () => this.#space(),
-      assertAllHoldBlocks: () => membership.assertAllSpeak(blocksVersion),
     })
     this.keeper = new BlockKeeper({
       ...shared,

@@ -40,8 +40,6 @@ export interface BlockServerOptions {
   link(): BlockLink
   holders(): readonly BlockHolder[]
   space(): Promise<NodeSpace>
-  /** Throws while a member runs a release without blocks. */
-  assertAllHoldBlocks(): void
 }
 
 export interface BlockCaller {
@@ -91,9 +89,8 @@ export class BlockServer {
   }
 
   #place({ without }: RequestOf<'place'>, { remoteAddress, region }: BlockCaller): Placement {
-    const { holders, catalog, world, assertAllHoldBlocks } = this.#options
+    const { holders, catalog, world } = this.#options
     if (!Array.isArray(without)) throw malformed('block storage request')
-    assertAllHoldBlocks()
     const { replicas, blockBytes } = catalog.settings
     const all = holders()
     const able = all.filter(({ id, isConnected }) => isConnected && !without.includes(id))

@@ -13,8 +13,8 @@ export class ClientSilentError extends Error {
 }
 
 export interface RequestBodyBounds {
-  readonly requestBodyBytesMax: number
-  readonly replayBytesMax: number
+  readonly maxRequestBodyBytes: number
+  readonly maxReplayBytes: number
   readonly requestTimeoutMs: number
 }
 
@@ -88,7 +88,7 @@ export class RequestBody {
       const onData = (chunk: Buffer): void => {
         this.#chunks.push(chunk)
         this.#bytes += chunk.length
-        if (this.#bytes <= this.#bounds.replayBytesMax) awaitMore()
+        if (this.#bytes <= this.#bounds.maxReplayBytes) awaitMore()
         else {
           stop()
           resolve()
@@ -136,7 +136,7 @@ export class RequestBody {
     }
     const onData = (chunk: Buffer): void => {
       this.#bytes += chunk.length
-      const { requestBodyBytesMax: max } = this.#bounds
+      const { maxRequestBodyBytes: max } = this.#bounds
       if (this.#bytes > max) onFailed(new BodyTooLargeError(`the body is longer than ${max} bytes`))
       else pass(chunk)
     }

@@ -152,7 +152,7 @@ describe.each(wires)('requests and replies over $name', (wire) => {
 
   test('a body over the bound is refused, announced or not', async () => {
     const handler = new ScriptedHandler(await upstream(echo), await upstream(echo))
-    const proxy = await wire.proxyTo(handler, { requestBodyBytesMax: 100_000 })
+    const proxy = await wire.proxyTo(handler, { maxRequestBodyBytes: 100_000 })
     const announced = await wire.send(proxy, '/', { method: 'POST', body: Buffer.alloc(100_001) })
     expect(announced.statusCode).toBe(413)
     expect(await announced.body.json()).toMatchObject({ error: { code: 'too-large', outcome: 'none' } })
@@ -167,7 +167,7 @@ describe.each(wires)('requests and replies over $name', (wire) => {
   })
 
   test('a request that waits for 100 is told to go on, or is refused', async () => {
-    const proxy = await wire.proxyTo(new ScriptedHandler(await upstream(echo)), { requestBodyBytesMax: 10 })
+    const proxy = await wire.proxyTo(new ScriptedHandler(await upstream(echo)), { maxRequestBodyBytes: 10 })
     const head = 'POST / HTTP/1.1\r\nHost: h\r\nConnection: close\r\nExpect: 100-continue\r\n'
     expect(await wire.exchangeBytes(proxy, `${head}Content-Length: 5\r\n\r\nhello`)).toMatch(
       /^HTTP\/1.1 100 Continue\r\n\r\nHTTP\/1.1 200 OK[^]*hello/,
@@ -240,7 +240,7 @@ describe.each(wires)('failing instances, over $name', (wire) => {
 
   test('no reply in time is a timeout', async () => {
     const handler = new ScriptedHandler(await rawUpstream(() => {}))
-    const proxy = await wire.proxyTo(handler, { replyTimeoutMs: 100 })
+    const proxy = await wire.proxyTo(handler, { replyTimeout: 100 })
     expect((await wire.send(proxy, '/')).statusCode).toBe(503)
     expect(handler.calls).toContain('failed reply timeout true')
   })
@@ -429,7 +429,7 @@ describe.each(http1Wires)('hostile input over $name', (wire) => {
   })
 
   test('a client that never finishes its head is cut off', async () => {
-    const proxy = await wire.proxyTo(new ScriptedHandler(), { requestTimeoutMs: 200 })
+    const proxy = await wire.proxyTo(new ScriptedHandler(), { requestTimeout: 200 })
     expect(await wire.exchangeBytes(proxy, 'GET / HT')).toMatch(/^HTTP\/1.1 408 /)
   })
 })

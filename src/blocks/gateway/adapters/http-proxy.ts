@@ -2,7 +2,6 @@ import type { AddressInfo } from 'node:net'
 import { Server as NetServer } from 'node:net'
 import { withDefaults } from '../../../core/base/with-defaults.ts'
 import { formatAddress, parseAddress } from '../../../core/contracts/address.ts'
-import { resolveAliases } from '../../../core/contracts/option-aliases.ts'
 import type {
   HttpProxyHost,
   HttpProxyOptions,
@@ -21,28 +20,23 @@ import { ServerCertificates } from './server-certificates.ts'
 import { sharedPort } from '../../../world/listen-options.ts'
 import { listenFailure } from '../../../world/system-errors.ts'
 import { NodeTimers } from '../../../world/timers.ts'
-import { callOptions } from '../../../core/contracts/call-options.ts'
+import { checkOptionNames } from '../../../core/contracts/call-options.ts'
+import type { Duration } from '../../../core/base/duration.ts'
+import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 
 export const httpProxyDefaults = {
-  requestBodyBytesMax: 16 * 1024 * 1024,
-  replayBytesMax: 64 * 1024,
-  clientConnectionsMax: 65_536,
+  maxRequestBodyBytes: 16 * 1024 * 1024,
+  maxReplayBytes: 64 * 1024,
+  maxClientConnections: 65_536,
   // Each event stream and long poll holds one, so this is above the gateway's bound on requests to an instance.
-  instanceConnectionsMax: 4_096,
-  connectTimeoutMs: 2_000,
-  replyTimeoutMs: 30_000,
-  bodyTimeoutMs: 300_000,
-  requestTimeoutMs: 60_000,
+  maxInstanceConnections: 4_096,
+  connectTimeout: '2s',
+  replyTimeout: '30s',
+  bodyTimeout: '5m',
+  requestTimeout: '1m',
 } as const
 
-const aliases = {
-  maxRequestBodyBytes: 'requestBodyBytesMax',
-  maxReplayBytes: 'replayBytesMax',
-  maxClientConnections: 'clientConnectionsMax',
-  maxInstanceConnections: 'instanceConnectionsMax',
-} as const
-
-type Bounds = Required<Pick<HttpProxyOptions, keyof typeof httpProxyDefaults>>
+type Bounds = ReturnType<typeof boundsOf>
 
 const replyHeadBytesMax = 256 * 1024
 /** For a request that is on its way on a kept connection while the server drains. */
@@ -60,17 +54,34 @@ export class NodeHttpProxyHost implements HttpProxyHost {
 
   /** Starts an HTTP proxy server whose requests are routed by `handler`. */
   async listen(options: HttpProxyOptions, handler: ProxyHandler): Promise<HttpProxyServer> {
-    const { address, tls, compatibility, ...given } = resolveAliases(options, aliases)
+    const { address, tls, ...limits } = options
     const { host, port } = parseAddress(address, 'listen')
-    const names = Object.keys(httpProxyDefaults) as (keyof Bounds)[]
-    const bounds: Bounds = withDefaults(httpProxyDefaults, callOptions(given, names))
-    for (const name of names)
-      if (!(bounds[name] >= 0)) throw invalidArgument(`limits.${name}`, bounds[name], 'a number, 0 or more')
+    const bounds = boundsOf(limits)
     const certificates = tls === undefined ? undefined : new ServerCertificates(tls, this.#logger)
     const server = new NodeHttpProxyServer(bounds, handler, this.#timers, certificates)
     await server.listen(host, port)
     return server
   }
+}
+
+/** Throws `invalid-argument`. */
+function boundsOf(given: Omit<HttpProxyOptions, 'address' | 'tls'>) {
+  checkOptionNames(given, Object.keys(httpProxyDefaults))
+  const limits = withDefaults(httpProxyDefaults, given)
+  const { connectTimeout, replyTimeout, bodyTimeout, requestTimeout, ...sizes } = limits
+  for (const [name, size] of Object.entries(sizes))
+    if (!(size >= 0)) throw invalidArgument(`limits.${name}`, size, 'a number, 0 or more')
+  return {
+    ...sizes,
+    connectTimeoutMs: timeoutMs('connectTimeout', connectTimeout),
+    replyTimeoutMs: timeoutMs('replyTimeout', replyTimeout),
+    bodyTimeoutMs: timeoutMs('bodyTimeout', bodyTimeout),
+    requestTimeoutMs: timeoutMs('requestTimeout', requestTimeout),
+  }
+}
+
+function timeoutMs(name: string, given: Duration): number {
+  return given === Infinity ? given : Math.ceil(durationArgument(`limits.${name}`, given))
 }
 
 class NodeHttpProxyServer implements HttpProxyServer {
@@ -90,7 +101,7 @@ class NodeHttpProxyServer implements HttpProxyServer {
     const context = {
       bounds: { ...bounds, replyHeadBytesMax },
       timers,
-      instances: new InstanceConnections(bounds.instanceConnectionsMax, replyHeadBytesMax),
+      instances: new InstanceConnections(bounds.maxInstanceConnections, replyHeadBytesMax),
       isDraining: () => this.#isDraining,
     }
     this.#exchanges = new Exchanges(context, handler)

@@ -17,7 +17,7 @@ export const requestHeadBytesMax = 16 * 1024
 const keepAliveMs = 60_000
 
 export interface ClientBounds {
-  readonly clientConnectionsMax: number
+  readonly maxClientConnections: number
   readonly requestTimeoutMs: number
 }
 
@@ -67,7 +67,7 @@ export class Http1Clients implements SimpleClientOwner {
       insecureHTTPParser: false,
     }
     this.server = certificates === undefined ? createServer(options) : secureServer(options, certificates)
-    this.server.maxConnections = bounds.clientConnectionsMax
+    this.server.maxConnections = bounds.maxClientConnections
     // The head is bounded by its bytes. Past this number Node.js would drop fields without a word.
     this.server.maxHeadersCount = 0
     const isSecure = certificates !== undefined

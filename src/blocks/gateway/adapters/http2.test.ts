@@ -181,7 +181,7 @@ describe.skipIf(!hasOpenssl)('HTTP/2', () => {
       arrived.resolve(request.pause())
       request.on('end', () => response.end('all'))
     })
-    const { session } = await connected(new ScriptedHandler(address), { requestBodyBytesMax: 1 << 30 })
+    const { session } = await connected(new ScriptedHandler(address), { maxRequestBodyBytes: 1 << 30 })
     const stream = ask(session, { ':method': 'POST' })
     const total = 32 * 1024 * 1024
     const chunk = Buffer.alloc(64 * 1024)

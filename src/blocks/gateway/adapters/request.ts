@@ -96,7 +96,7 @@ export class PlainRequest implements HedgeOwner {
   async #prepare(): Promise<void> {
     const { bounds, timers } = this.#context
     if (RequestBody.isAnnounced(this.#request)) {
-      if (RequestBody.announcedBytes(this.#request) > bounds.requestBodyBytesMax) {
+      if (RequestBody.announcedBytes(this.#request) > bounds.maxRequestBodyBytes) {
         this.#refuseTooLarge()
         return
       }
@@ -331,9 +331,9 @@ export class PlainRequest implements HedgeOwner {
   }
 
   #refuseTooLarge(): void {
-    const max = this.#context.bounds.requestBodyBytesMax
+    const max = this.#context.bounds.maxRequestBodyBytes
     const error = refusal('too-large', `the request's body is over ${max} bytes`, {
-      requestBodyBytesMax: max,
+      maxRequestBodyBytes: max,
     })
     this.#refuse(413, error, {})
   }

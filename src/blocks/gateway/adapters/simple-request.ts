@@ -68,7 +68,7 @@ export class SimpleRequest implements IncomingRequest {
  */
 export function readSimpleRequest(
   bytes: Buffer,
-  { requestBodyBytesMax, replayBytesMax }: Omit<RequestBodyBounds, 'requestTimeoutMs'>,
+  { maxRequestBodyBytes, maxReplayBytes }: Omit<RequestBodyBounds, 'requestTimeoutMs'>,
 ): SimpleRequest | undefined {
   if (bytes.length > requestBytesMax) return undefined
   const text = bytes.toString('latin1', 0, bytes.length)
@@ -96,7 +96,7 @@ export function readSimpleRequest(
   if (connection !== undefined && connection.toLowerCase() !== 'keep-alive') return undefined
   const bodyBytes = bytes.length - headBytes
   if (bodyBytes !== (length === undefined ? 0 : lengthFrom(length))) return undefined
-  if (bodyBytes > requestBodyBytesMax || bodyBytes > replayBytesMax) return undefined
+  if (bodyBytes > maxRequestBodyBytes || bodyBytes > maxReplayBytes) return undefined
   if (bodyBytes > 0 && (method === 'GET' || method === 'HEAD')) return undefined
   const url = bytes.toString('latin1', method.length + 1, lineEnd - ' HTTP/1.1'.length)
   const body = bodyBytes === 0 ? undefined : bytes.subarray(headBytes)

@@ -18,8 +18,8 @@ export interface AdmissionOptions {
   /** Peers whose `priorityHeader` is believed. */
   readonly trustedProxies: IpNetworks
   readonly latencyTargetMs: number | undefined
-  readonly requestsMax: number
-  readonly tunnelsMax: number
+  readonly maxRequests: number
+  readonly maxTunnels: number
   readonly clients: ClientLimitOptions
 }
 
@@ -101,12 +101,12 @@ export class AdmissionControl {
     open: { readonly requests: number; readonly tunnels: number },
     nowMs: number,
   ): Admission | undefined {
-    const { requestsMax, tunnelsMax, latencyTargetMs } = this.#options
+    const { maxRequests, maxTunnels, latencyTargetMs } = this.#options
     const room = roomOf[priority]
-    if (open.requests >= Math.max(1, Math.round(requestsMax * room)))
-      return overloaded('requests', `at its limit of ${requestsMax} requests in flight`, requestsMax)
-    if (isTunnel && open.tunnels >= Math.round(tunnelsMax * room))
-      return overloaded('tunnels', `at its limit of ${tunnelsMax} open WebSocket connections`, tunnelsMax)
+    if (open.requests >= Math.max(1, Math.round(maxRequests * room)))
+      return overloaded('requests', `at its limit of ${maxRequests} requests in flight`, maxRequests)
+    if (isTunnel && open.tunnels >= Math.round(maxTunnels * room))
+      return overloaded('tunnels', `at its limit of ${maxTunnels} open WebSocket connections`, maxTunnels)
     if (latencyTargetMs === undefined || !this.latency.refuses(priority, clientKey, latencyTargetMs, nowMs))
       return undefined
     const delayMs = Math.round(this.latency.delayMs(nowMs))

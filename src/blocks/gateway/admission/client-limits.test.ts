@@ -2,14 +2,14 @@ import { expect, test } from 'vitest'
 import { type ClientLimitOptions, ClientLimits } from './client-limits.ts'
 
 const unlimited: ClientLimitOptions = {
-  requestsMax: undefined,
+  maxRequests: undefined,
   requestsPerSecond: undefined,
   burst: 1,
-  tunnelsMax: undefined,
+  maxTunnels: undefined,
 }
 
 test('a client has so many requests under way, and another one has its own', () => {
-  const limits = new ClientLimits({ ...unlimited, requestsMax: 2 })
+  const limits = new ClientLimits({ ...unlimited, maxRequests: 2 })
   const first = limits.begin('a', false, 0)
   expect(limits.begin('a', false, 0)).toEqual({ key: 'a', isTunnel: false })
   expect(limits.begin('a', false, 0)).toEqual({ cause: 'client-requests', max: 2, retryAfterMs: 1_000 })
@@ -20,7 +20,7 @@ test('a client has so many requests under way, and another one has its own', () 
 })
 
 test('WebSockets have a bound of their own, which may be none at all', () => {
-  const limits = new ClientLimits({ ...unlimited, tunnelsMax: 0 })
+  const limits = new ClientLimits({ ...unlimited, maxTunnels: 0 })
   expect(limits.begin('a', true, 0)).toMatchObject({ cause: 'client-tunnels', max: 0 })
   expect(limits.begin('a', false, 0)).toMatchObject({ key: 'a' })
 })
@@ -40,7 +40,7 @@ test('a burst is served, then the rate holds, and the refusal says when to come 
 })
 
 test('clients that left are forgotten, those with something under way never', () => {
-  const limits = new ClientLimits({ ...unlimited, requestsMax: 1, requestsPerSecond: 10, burst: 10 })
+  const limits = new ClientLimits({ ...unlimited, maxRequests: 1, requestsPerSecond: 10, burst: 10 })
   limits.begin('busy', false, 0)
   for (let i = 0; i < 5_000; i++) {
     const use = limits.begin(`c${i}`, false, i * 10)
@@ -51,10 +51,10 @@ test('clients that left are forgotten, those with something under way never', ()
 })
 
 test('other limits hold at once, for clients that are there too', () => {
-  const limits = new ClientLimits({ ...unlimited, requestsMax: 1 })
+  const limits = new ClientLimits({ ...unlimited, maxRequests: 1 })
   limits.begin('a', false, 0)
   expect(limits.begin('a', false, 0)).toMatchObject({ cause: 'client-requests' })
-  limits.reconfigure({ ...unlimited, requestsMax: 2 })
+  limits.reconfigure({ ...unlimited, maxRequests: 2 })
   expect(limits.begin('a', false, 0)).toMatchObject({ key: 'a' })
   limits.reconfigure(unlimited)
   expect(limits.begin('a', false, 0)).toBeUndefined()

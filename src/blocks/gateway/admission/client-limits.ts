@@ -7,12 +7,12 @@ export type ManageLimit = (rules: LimitRules) => CallLimit
 
 export interface ClientLimitOptions {
   /** Requests under way. */
-  readonly requestsMax: number | undefined
+  readonly maxRequests: number | undefined
   readonly requestsPerSecond: number | undefined
   /** Requests that may come at once after a pause. */
   readonly burst: number
   /** Open WebSocket connections. */
-  readonly tunnelsMax: number | undefined
+  readonly maxTunnels: number | undefined
 }
 
 export interface ClientRefusal {
@@ -76,14 +76,14 @@ export class ClientLimits {
 
   /** Counts the request from now on, unless it is refused. `undefined`: clients have no limits. */
   begin(key: string, isTunnel: boolean, nowMs: number): ClientUse | ClientRefusal | undefined {
-    const { requestsMax, requestsPerSecond, tunnelsMax } = this.#options
-    if (requestsMax === undefined && requestsPerSecond === undefined && tunnelsMax === undefined)
+    const { maxRequests, requestsPerSecond, maxTunnels } = this.#options
+    if (maxRequests === undefined && requestsPerSecond === undefined && maxTunnels === undefined)
       return undefined
     const client = this.#clientAt(key, nowMs)
-    if (isTunnel && client.tunnels >= (tunnelsMax ?? Number.POSITIVE_INFINITY))
-      return { cause: 'client-tunnels', max: tunnelsMax as number, retryAfterMs: 1_000 }
-    if (!isTunnel && client.requests >= (requestsMax ?? Number.POSITIVE_INFINITY))
-      return { cause: 'client-requests', max: requestsMax as number, retryAfterMs: 1_000 }
+    if (isTunnel && client.tunnels >= (maxTunnels ?? Number.POSITIVE_INFINITY))
+      return { cause: 'client-tunnels', max: maxTunnels as number, retryAfterMs: 1_000 }
+    if (!isTunnel && client.requests >= (maxRequests ?? Number.POSITIVE_INFINITY))
+      return { cause: 'client-requests', max: maxRequests as number, retryAfterMs: 1_000 }
     if (requestsPerSecond !== undefined) {
       const retryAfterMs = this.#managed?.tryTake(key) ?? client.rate.take(nowMs)
       if (retryAfterMs > 0) {

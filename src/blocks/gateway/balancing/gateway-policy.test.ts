@@ -159,7 +159,7 @@ describe('sessions', () => {
   })
 
   test('past the bound the session used least recently is forgotten', () => {
-    const policy = policyOf(abc(), { sessionsMax: 3 })
+    const policy = policyOf(abc(), { maxSessions: 3 })
     for (const user of ['w', 'x', 'y']) sendTo(policy, user)
     sendTo(policy, 'w')
     sendTo(policy, 'z')
@@ -181,7 +181,7 @@ describe('sessions', () => {
   })
 
   test('an instance at its bound is passed over for the one request', () => {
-    const policy = policyOf(abc(), { requestsPerInstanceMax: 1 })
+    const policy = policyOf(abc(), { maxRequestsPerInstance: 1 })
     const home = sendTo(policy, 'u')
     policy.count(home, 'requests', 1)
     expect(send(policy, questionOf('u'))).toMatchObject({ movedFrom: { instanceId: home, cause: 'full' } })
@@ -221,7 +221,7 @@ describe('who is asked', () => {
   })
 
   test('none when the request has failed everywhere, or all are at their bound', () => {
-    const policy = policyOf(abc(), { requestsPerInstanceMax: 1 })
+    const policy = policyOf(abc(), { maxRequestsPerInstance: 1 })
     const failedIds = new Set(['a', 'b', 'c'])
     expect(policy.route(questionOf('u', { failedIds }), 0)).toEqual({ kind: 'none', cause: 'all-failed' })
     for (const id of failedIds) policy.count(id, 'requests', 1)
@@ -260,7 +260,7 @@ describe('ejection', () => {
   })
 
   test('each ejection soon after another is twice as long, up to a bound, and a healthy time forgives', () => {
-    const policy = policyOf(abc(), { ejectFor: 1_000, ejectForMax: 3_000 })
+    const policy = policyOf(abc(), { ejectFor: 1_000, maxEjectFor: 3_000 })
     const lengths: number[] = []
     let nowMs = 0
     for (let i = 0; i < 4; i++) {
@@ -285,7 +285,7 @@ describe('ejection', () => {
   })
 
   test('no more than the share is ejected, and never the last', () => {
-    const policy = policyOf(abc(), { ejectShareMax: 1 })
+    const policy = policyOf(abc(), { maxEjectShare: 1 })
     expect(['a', 'b', 'c'].map((id) => policy.record(id, 'refused', 'x', 0))).toEqual([true, true, false])
     const half = policyOf(abc())
     expect(['a', 'b', 'c'].map((id) => half.record(id, 'refused', 'x', 0))).toEqual([true, false, false])
@@ -542,7 +542,7 @@ describe('admission', () => {
   }
 
   test('as the gateway fills up, the lowest priority is refused first and the highest last', () => {
-    const policy = policyOf(abc(), { requestsMax: 100 })
+    const policy = policyOf(abc(), { maxRequests: 100 })
     const admitted = (requests: number): string[] =>
       priorities.filter((priority) => admit(policy, request(), requests, priority) === priority)
     expect(admitted(79)).toEqual(['low', 'normal', 'high', 'critical'])
@@ -553,7 +553,7 @@ describe('admission', () => {
   })
 
   test('an instance that fills up takes the highest priority last too', () => {
-    const policy = policyOf([instanceOf('a')], { requestsPerInstanceMax: 10 })
+    const policy = policyOf([instanceOf('a')], { maxRequestsPerInstance: 10 })
     for (let i = 0; i < 10; i++) policy.count('a', 'requests', 1)
     expect(policy.route(questionOf('u'), 0)).toEqual({ kind: 'none', cause: 'all-full' })
     expect(policy.route(questionOf('u', { priority: 'high' }), 0)).toMatchObject({ kind: 'to' })
@@ -575,7 +575,7 @@ describe('admission', () => {
 
   test('a client cannot get around its limits with other ids', () => {
     const policy = policyOf(abc(), {
-      clientRequestsMax: 1,
+      maxClientRequests: 1,
       userOf: ({ headers }) => headers['x-proven'] as string,
     })
     expect(admit(policy, request({ 'x-user-id': '1' }), 0)).toBe('normal')
@@ -586,12 +586,12 @@ describe('admission', () => {
 })
 
 test('options change while sessions, loads and ejections stay', () => {
-  const policy = policyOf(abc(), { ejectFor: '60s', requestsPerInstanceMax: 1 })
+  const policy = policyOf(abc(), { ejectFor: '60s', maxRequestsPerInstance: 1 })
   const before = placements(policy)
   policy.record('a', 'refused', 'x', 0)
   policy.count('b', 'requests', 1)
   policy.reconfigure(
-    parseRoutingOptions({ balancer: 'round-robin', sticky: true, requestsPerInstanceMax: 2 }),
+    parseRoutingOptions({ balancer: 'round-robin', sticky: true, maxRequestsPerInstance: 2 }),
   )
   const after = placements(policy, 1)
   expect(movedUsers(before, after)).toEqual(users.filter((user) => before.get(user) === 'a'))
@@ -603,20 +603,20 @@ describe('options', () => {
     ['balancer', { balancer: 'best' as 'random' }],
     ['loadFactor', { loadFactor: 1 }],
     ['userHeader', { userHeader: 'X-User' }],
-    ['attemptsMax', { attemptsMax: 0 }],
+    ['maxAttempts', { maxAttempts: 0 }],
     ['retryRatio', { retryRatio: 2 }],
     ['ejectFor', { ejectFor: 'soon' }],
-    ['sessionsMax', { sessionsMax: 0.5 }],
+    ['maxSessions', { maxSessions: 0.5 }],
     ['routeHeaders', { routeHeaders: 'all' as 'node' }],
     ['slowStart', { slowStart: 'soon' }],
     ['hangAfter', { hangAfter: 0 }],
     ['priority', { priority: 'urgent' as 'high' }],
     ['priorityHeader', { priorityHeader: 'X-Priority' }],
     ['latencyTarget', { latencyTarget: -1 }],
-    ['clientRequestsMax', { clientRequestsMax: 0 }],
+    ['maxClientRequests', { maxClientRequests: 0 }],
     ['clientRequestsPerSecond', { clientRequestsPerSecond: 0 }],
     ['clientBurst', { clientBurst: 1.5 }],
-    ['clientTunnelsMax', { clientTunnelsMax: -1 }],
+    ['maxClientTunnels', { maxClientTunnels: -1 }],
     ['cookie.secrets', { cookie: { secrets: [] } }],
     ['token', { token: {} }],
   ])('%s out of its bounds is refused by name', (field, options) => {

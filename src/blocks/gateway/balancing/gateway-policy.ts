@@ -1,7 +1,6 @@
 import { type SocketIoRequest, socketIoRequest } from '../../../core/base/socket-io-request.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import type { ProxyRequest } from '../../../core/contracts/http.ts'
-import type { Random, World } from '../../../core/contracts/world.ts'
+import type { Random } from '../../../core/contracts/world.ts'
 import { isEligible, type ServiceInstance } from '../../discovery/discovery-types.ts'
 import { HashRing } from '../../../protocols/ring/hash-ring.ts'
 import type { KeyHash } from '../../../protocols/ring/key-hash.ts'
@@ -99,7 +98,7 @@ export interface SettledAttempt {
   readonly tellsLatency: boolean
 }
 
-export interface PolicyDependencies extends Pick<World, 'compatibility'> {
+export interface PolicyDependencies {
   readonly manage?: ManageLimit | undefined
   readonly hash: KeyHash
   readonly random: Pick<Random, 'float' | 'bytes'>
@@ -127,10 +126,6 @@ export class GatewayPolicy {
   readonly #latencies = new LatencyAverages()
   readonly #loads = new InstanceLoads()
   readonly #places: SharedPlaces | undefined
-  readonly #judgesRoutes: boolean
-  readonly #isCookieFirst: boolean
-  readonly #returnsSessions: boolean
-  readonly #keepsPolls: boolean
   #config: RoutingConfig
   #balancer: Balancer
   #cookie: StickyCookie | undefined
@@ -144,14 +139,7 @@ export class GatewayPolicy {
   #unchecked: Iterator<Session, void> | undefined
   #silenceCheckedMs = Number.NEGATIVE_INFINITY
 
-  constructor(
-    config: RoutingConfig,
-    { hash, random, nowMs, places, manage, ...release }: PolicyDependencies,
-  ) {
-    this.#judgesRoutes = !keeps(release, 'failing-route')
-    this.#isCookieFirst = !keeps(release, 'cookie-first')
-    this.#returnsSessions = !keeps(release, 'session-return')
-    this.#keepsPolls = !keeps(release, 'socket-io-polls')
+  constructor(config: RoutingConfig, { hash, random, nowMs, places, manage }: PolicyDependencies) {
     this.#config = config
     this.#hash = hash
     this.#random = random
@@ -215,7 +203,7 @@ export class GatewayPolicy {
   /** `wallMs`: tokens and cookies end by the clock on the wall. */
   identify(request: ProxyRequest, wallMs: number): ClientIdentity {
     const identity = this.#clientOf(request, wallMs)
-    if (!this.#isCookieFirst || !this.#usesCookie(identity)) return identity
+    if (!this.#usesCookie(identity)) return identity
     // The cookie decides only the session. Limits and actor rules still see the user.
     const cookie = identity.cookie ?? this.#cookie?.read(request.headers, wallMs)
     return cookie === undefined
@@ -224,18 +212,18 @@ export class GatewayPolicy {
   }
 
   /** For {@link record}. */
-  scopeOf({ target }: Pick<ProxyRequest, 'target'>, identity: ClientIdentity): RequestScope | undefined {
-    return this.#judgesRoutes ? { route: routeOf(target), client: sessionKey(identity) } : undefined
+  scopeOf({ target }: Pick<ProxyRequest, 'target'>, identity: ClientIdentity): RequestScope {
+    return { route: routeOf(target), client: sessionKey(identity) }
   }
 
   /** For {@link route}. */
   socketIoOf({ target }: ProxyRequest): SocketIoRequest | undefined {
-    return this.#keepsPolls ? socketIoRequest(target) : undefined
+    return socketIoRequest(target)
   }
 
   #usesCookie({ kind }: ClientIdentity): boolean {
     if (this.#cookie === undefined || kind === 'address') return false
-    return kind === 'cookie' || (this.#isCookieFirst && this.#config.sticky)
+    return kind === 'cookie' || this.#config.sticky
   }
 
   #clientOf(request: ProxyRequest, wallMs: number): ClientIdentity {
@@ -482,7 +470,7 @@ export class GatewayPolicy {
    */
   #routeHome(session: Session, question: RouteQuestion, nowMs: number): Route | undefined {
     const { balancer, loadFactor, sessions } = this.#config
-    if (!this.#returnsSessions || loadFactor === undefined || !isHashed(balancer)) return undefined
+    if (loadFactor === undefined || !isHashed(balancer)) return undefined
     if (nowMs - this.#changedMs > sessions.idleMs) return undefined
     if (session.tunnels + session.requests > 0 || isPolling(session, question, nowMs)) return undefined
     const { key, instanceId, boundMs } = session
@@ -549,7 +537,7 @@ export class GatewayPolicy {
   }
 
   #isFull(instanceId: string, priority: Priority = 'normal'): boolean {
-    const max = Math.max(1, Math.round(this.#config.requestsPerInstanceMax * roomOf[priority]))
+    const max = Math.max(1, Math.round(this.#config.maxRequestsPerInstance * roomOf[priority]))
     return this.#loads.of(instanceId).requests >= max
   }
 

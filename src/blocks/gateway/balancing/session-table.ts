@@ -1,6 +1,6 @@
 export interface SessionTableOptions {
   /** Past it the session used least recently is forgotten, those with open tunnels last. Default 200,000. */
-  readonly sessionsMax: number
+  readonly maxSessions: number
   /** A session without tunnels is forgotten after so long without a request. Default 10 minutes. */
   readonly idleMs: number
 }
@@ -115,10 +115,10 @@ export class SessionTable {
     let looks = 0
     for (const entry of this.#entries.values()) {
       if (looks++ >= evictionLooks) break
-      const isFull = this.#entries.size >= this.#options.sessionsMax
+      const isFull = this.#entries.size >= this.#options.maxSessions
       if (this.#isIdle(entry, nowMs) || (isFull && entry.tunnels === 0)) this.#forget(entry)
     }
-    if (this.#entries.size < this.#options.sessionsMax) return
+    if (this.#entries.size < this.#options.maxSessions) return
     const [oldest] = this.#entries.values()
     if (oldest !== undefined) this.#forget(oldest)
   }

@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest'
-import type { Compatibility } from '../../../core/contracts/world.ts'
 import { createKeyHash } from '../../../protocols/ring/key-hash.ts'
 import { SeededRandom } from '../../../testing/world/seeded-random.ts'
 import { parseRoutingOptions, type RoutingOptions } from '../gateway-options.ts'
@@ -10,9 +9,9 @@ const hash = await createKeyHash()
 const range = (length: number) => Array.from({ length }, (_, i) => i)
 const user = (i: number) => ({ 'x-user-id': `user-${i}` })
 
-function gateway(compatibility: Compatibility, options: RoutingOptions = {}, size = 3) {
+function gateway(options: RoutingOptions = {}, size = 3) {
   const random = new SeededRandom(1)
-  const policy = new GatewayPolicy(parseRoutingOptions(options), { hash, random, nowMs: 0, compatibility })
+  const policy = new GatewayPolicy(parseRoutingOptions(options), { hash, random, nowMs: 0 })
   const instances = range(size).map((i) => instanceOf(`w${i}`))
   policy.setInstances(instances, 0)
   const send = (headers: Record<string, string>, nowMs = 0, target = '/') => {
@@ -53,38 +52,32 @@ describe('five consecutive failures', () => {
     ['of what has long been the only route', (i) => (i < 9 ? varied(i) : graphql(i)), graphql, true],
     ['of one route, and no success for 30 s', varied, (i) => ['/pay', 'ann', i * 7_500], true],
   ])('%s', (_title, served, failing, isEjected) => {
-    const ejects = (compatibility: Compatibility) => {
-      const { policy } = gateway(compatibility)
-      const record = (outcome: 'success' | 'failure', [target, key, atMs = 0]: ReturnType<Call>) =>
-        policy.record('w0', outcome, '', atMs, policy.scopeOf({ target }, { kind: 'user', key, address: '' }))
-      for (const i of range(200)) record('success', served(i))
-      return range(5).some((i) => record('failure', failing(i)))
-    }
-    expect([ejects('0.4'), ejects('0.5')]).toEqual([true, isEjected])
+    const { policy } = gateway()
+    const record = (outcome: 'success' | 'failure', [target, key, atMs = 0]: ReturnType<Call>) =>
+      policy.record('w0', outcome, '', atMs, policy.scopeOf({ target }, { kind: 'user', key, address: '' }))
+    for (const i of range(200)) record('success', served(i))
+    expect(range(5).some((i) => record('failure', failing(i)))).toBe(isEjected)
   })
 })
 
 describe('the sticky cookie', () => {
   const options = { cookie: { secrets: ['sixteen bytes or more'] } }
 
-  test.each(['0.4', '0.5'] as const)(
-    'joins calls with and without the user only since 0.5: %s',
-    (release) => {
-      const { send } = gateway(release, options)
-      const staysAtLogin = range(30).every((i) => {
-        const { id, cookie } = send({})
-        return send({ ...user(i), cookie }).id === id
-      })
-      const socketFollows = range(30).every((i) => {
-        const { id, cookie } = send(user(i))
-        return send({ cookie }).id === id
-      })
-      expect([staysAtLogin, socketFollows]).toEqual([release === '0.5', release === '0.5'])
-    },
-  )
+  test('joins calls with and without the user', () => {
+    const { send } = gateway(options)
+    const staysAtLogin = range(30).every((i) => {
+      const { id, cookie } = send({})
+      return send({ ...user(i), cookie }).id === id
+    })
+    const socketFollows = range(30).every((i) => {
+      const { id, cookie } = send(user(i))
+      return send({ cookie }).id === id
+    })
+    expect([staysAtLogin, socketFollows]).toEqual([true, true])
+  })
 
   test('leaves a verified user verified', () => {
-    const { send } = gateway('0.5', { ...options, userOf: ({ headers }) => headers['login']?.toString() })
+    const { send } = gateway({ ...options, userOf: ({ headers }) => headers['login']?.toString() })
     const { id, cookie } = send({})
     expect(send({ cookie, login: 'ann' })).toMatchObject({
       id,
@@ -92,14 +85,15 @@ describe('the sticky cookie', () => {
     })
   })
 
-  test('of a user leads to the same instance through a gateway without the setting', () => {
-    const [newer, older] = [gateway('0.5', options), gateway('0.4', options)]
-    for (const { id, cookie } of range(30).map((i) => newer.send(user(i))))
-      expect(older.send({ cookie }).id).toBe(id)
+  test('of a user leads to the same instance through another gateway', () => {
+    const first = gateway(options)
+    const second = gateway(options)
+    for (const { id, cookie } of range(30).map((i) => first.send(user(i))))
+      expect(second.send({ cookie }).id).toBe(id)
   })
 
   test("of an idle device does not pull its user's session back", () => {
-    const { policy, instances, send } = gateway('0.5', options)
+    const { policy, instances, send } = gateway(options)
     const { id, cookie } = send(user(1))
     policy.setInstances(
       instances.filter((each) => each.id !== id),
@@ -112,8 +106,8 @@ describe('the sticky cookie', () => {
 })
 
 describe('a rolling restart', () => {
-  function restarted(...[release, options, size = 3]: Parameters<typeof gateway>) {
-    const { policy, instances, send } = gateway(release, options, size)
+  function restarted(options: RoutingOptions = {}, size = 3) {
+    const { policy, instances, send } = gateway(options, size)
     let nowMs = 0
     const places = () => range(100 * size).map((i) => send(user(i), nowMs++).id)
     for (const instance of instances) {
@@ -130,17 +124,17 @@ describe('a rolling restart', () => {
   }
 
   test.each([3, 10])('gives each of %i instances its share back', (size) => {
-    const sessions = restarted('0.5', { loadFactor: 1.25 }, size)
+    const sessions = restarted({ loadFactor: 1.25 }, size)
     expect(Math.min(...sessions)).toBeGreaterThanOrEqual(66)
     expect(Math.max(...sessions)).toBeLessThanOrEqual(125)
   })
 
-  test('moves no session back without `loadFactor`, or before 0.5', () => {
-    expect([restarted('0.5').at(-1), restarted('0.4', { loadFactor: 1.25 }).at(-1)]).toEqual([0, 0])
+  test('moves no session back without `loadFactor`', () => {
+    expect(restarted().at(-1)).toBe(0)
   })
 
   test.each(['WebSocket', 'request', 'poll'])('moves no session that has an open %s', (kind) => {
-    const { policy, instances, send } = gateway('0.5', { loadFactor: 1.25 })
+    const { policy, instances, send } = gateway({ loadFactor: 1.25 })
     policy.setInstances(instances.slice(1), 0)
     for (const i of range(60)) {
       const { id, identity, session } = send(user(i), 0, kind === 'poll' ? '/socket.io/?EIO=4&sid=a' : '/')

@@ -2,21 +2,19 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import type { Compatibility } from '../../../core/contracts/world.ts'
 import { openHttpTestBed } from '../../../server/http/http-test-bed.test-support.ts'
 import { open } from '../../althing.ts'
 import { startGatewayServer } from './gateway-server.ts'
 import { Sidecar } from './sidecar.ts'
 
-type Caller = (url: string, compatibility: Compatibility) => Promise<(path: string) => Promise<Response>>
+type Caller = (url: string) => Promise<(path: string) => Promise<Response>>
 
 const listen = '127.0.0.1:0'
 const post = { method: 'POST' }
 const callers: Record<string, Caller> = {
-  async gateway(url, compatibility) {
+  async gateway(url) {
     const server = await startGatewayServer({
       url,
-      compatibility,
       listen,
       service: 'shop',
       balancer: 'round-robin',
@@ -25,23 +23,20 @@ const callers: Record<string, Caller> = {
     onTestFinished(() => server.close())
     return (path) => fetch(`http://${server.gateway.address}${path}`, post)
   },
-  async sidecar(url, compatibility) {
-    const sidecar = await Sidecar.start({ url, compatibility, listen })
+  async sidecar(url) {
+    const sidecar = await Sidecar.start({ url, listen })
     onTestFinished(() => sidecar.close(0))
     return (path) => fetch(`http://${sidecar.address}/shop${path}`, post)
   },
-  async client(url, compatibility) {
-    const althing = await open(url, { compatibility })
+  async client(url) {
+    const althing = await open(url)
     onTestFinished(() => althing.close())
     return (path) => althing.calls.to('shop').fetch(path, post)
   },
 }
 
 describe.each(Object.entries(callers))('through the %s', (name, caller) => {
-  test.each([
-    ['0.4', 1],
-    ['0.5', 2],
-  ] as const)('under %s, a failing route leaves %i of 2 instances', async (release, left) => {
+  test('a failing route ejects no instance', async () => {
     const bed = await openHttpTestBed()
     onTestFinished(() => bed[Symbol.asyncDispose]())
     const url = `althing://${bed.server.node.address}`
@@ -61,7 +56,7 @@ describe.each(Object.entries(callers))('through the %s', (name, caller) => {
         address: `127.0.0.1:${(server.address() as AddressInfo).port}`,
       })
     }
-    const call = await caller(url, release)
+    const call = await caller(url)
     const serving = async () => {
       const ids = new Set<string>()
       for (let i = 0; i < 30; i++) ids.add(await (await call('/feed')).text())
@@ -69,6 +64,6 @@ describe.each(Object.entries(callers))('through the %s', (name, caller) => {
     }
     expect(await serving()).toBe(2)
     for (let i = 0; i < 9; i++) await (await call(`/pay/${i}`)).text()
-    expect(await serving()).toBe(left)
+    expect(await serving()).toBe(2)
   })
 })

@@ -1,4 +1,3 @@
-import { chosenCompatibility, keeps } from '../../../core/contracts/compatibility.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import type { Command } from 'commander'
 import { jsonMistake } from '../../../core/base/json-mistake.ts'
@@ -9,7 +8,9 @@ import { type BalancerName, balancerNames } from '../../discovery/balancing-poli
 import { operations } from '../server/gateway-operations.ts'
 import { type GatewayServerOptions, startGatewayServer } from './gateway-server.ts'
 import type { ActorRouting, GatewayRule } from '../rules/gateway-rule.ts'
+import { withCurrentRuleNames } from '../migrations/rule-names.ts'
 import { readKeyFiles } from './key-files.ts'
+import { withRetiredSetting } from './retired-flag.ts'
 import { namingOptions } from '../../../cli/address-options.ts'
 import { addCommand, type Typed } from '../../../cli/command-form.ts'
 import { registerOperation } from '../../../cli/operation-commands.ts'
@@ -40,17 +41,12 @@ const takes = {
   '--cookie-secrets <file>':
     'file with secrets for sticky-session cookies, one per line; the first one signs',
   '--token-keys <file>': "file with the public keys (JWK set or PEM) that verify users' JWTs",
-  '--compatibility <release>':
-    'use the routing defaults of this release, such as 0.5 (or $ALTHING_COMPATIBILITY)',
-  '--grace <duration>': [
-    'how long requests in flight may take to finish after SIGTERM',
-    keeps({}, 'gateway-grace') ? '5s' : '25s',
-  ],
+  '--grace <duration>': ['how long requests in flight may take to finish after SIGTERM', '25s'],
 } as const
 
 const more = `
 Examples:
-  $ althing gateway --service shop --compatibility 0.7
+  $ althing gateway --service shop
   $ althing gateway --routes rules.json --listen 0.0.0.0:443 --cert cert.pem --key key.pem
   $ althing gateway why 5f2a9c01be77-1x
 `
@@ -60,7 +56,9 @@ export function registerGatewayCommand(program: Command): void {
   const about =
     'run an HTTP and WebSocket gateway for services in discovery, or inspect its routing decisions'
   const command = withAcceptOption(
-    addCommand(program, 'gateway', { about, isLocal: true, takes, more, run: runGateway }),
+    withRetiredSetting(
+      addCommand(program, 'gateway', { about, isLocal: true, takes, more, run: runGateway }),
+    ),
   )
   for (const [name, operation] of Object.entries(operations)) registerOperation(command, name, operation)
   // Both have these, and commander gives them to the first.
@@ -120,7 +118,6 @@ async function serverOptions(options: Options): Promise<Omit<GatewayServerOption
     data,
     balancer: balancer satisfies BalancerName,
     trustedProxies,
-    compatibility: chosenCompatibility(options.compatibility),
     accept: options.accept,
     graceMs: durationArgument('--grace', options.grace),
     traces: tracesOf(options),
@@ -170,5 +167,5 @@ async function rulesIn(file: string): Promise<readonly GatewayRule[]> {
   const rules = Array.isArray(given) ? given : (given as { readonly routes?: unknown } | null)?.routes
   if (!Array.isArray(rules))
     throw invalidArgument('--routes', file, 'a file with a list of rules, or {"routes": [...]}')
-  return rules as readonly GatewayRule[]
+  return withCurrentRuleNames(rules) as readonly GatewayRule[]
 }

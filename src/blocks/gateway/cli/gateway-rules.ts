@@ -5,7 +5,7 @@ import { type GatewayRules, gatewayRules } from '../rules/gateway-rule-schema.ts
 import type { Althing } from '../../althing.ts'
 
 /**
- * Follows the rules in a configuration. Where no schema is stored with it, or that of an older gateway, this one's is, so that wrong rules are refused when
+ * Follows the rules in a configuration. Where no schema is stored with it, or one that lacks options, this one's is, so that wrong rules are refused when
  * they are written.
  */
 export function followRules(
@@ -21,7 +21,7 @@ async function storeForm({ config, world }: Althing, name: string): Promise<void
   try {
     const { schema, stale } = await config.get(name)
     if (stale) throw new Error('the store has no quorum')
-    if (schema === undefined || isOlder(schema))
+    if (schema === undefined || lacksOptions(schema))
       await config.setSchema(name, gatewayRules, { author: 'gateway', message: 'the form of rules' })
   } catch (error) {
     world.logger.log(
@@ -36,7 +36,7 @@ async function storeForm({ config, world }: Althing, name: string): Promise<void
 }
 
 /** A gateway's schema that knows fewer options of a rule. One that somebody else wrote stays. */
-function isOlder(stored: JsonSchema): boolean {
+function lacksOptions(stored: JsonSchema): boolean {
   const own = jsonSchemaFrom(gatewayRules)
   return stored['title'] === own['title'] && optionsIn(stored) < optionsIn(own)
 }

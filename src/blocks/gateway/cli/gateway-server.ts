@@ -22,9 +22,7 @@ import { backEndOf } from '../../telemetry/adapters/otlp-receiver.ts'
 import { commandOptions } from '../../../core/contracts/format-level.ts'
 
 /** One of `service`, `routes` and `config`. */
-export interface GatewayServerOptions
-  extends Omit<GatewayOptions, 'service'>,
-    Pick<OpenOptions, 'compatibility' | 'accept'> {
+export interface GatewayServerOptions extends Omit<GatewayOptions, 'service'>, Pick<OpenOptions, 'accept'> {
   readonly service?: string
   readonly routes?: readonly GatewayRule[]
   /** Where the store is, with the discovery of the service's instances. */
@@ -52,7 +50,7 @@ export interface GatewayServer {
 }
 
 /** Enough to find a request a while later. */
-const recentRoutesMax = 10_000
+const maxRecentRoutes = 10_000
 const retryMs = 1_000
 
 /** A gateway as a server: fed by the cluster's discovery, and found through it by the console. */
@@ -65,7 +63,6 @@ export async function startGatewayServer(options: GatewayServerOptions): Promise
     graceMs = 25_000,
     traces: wish = false,
     keyFiles = {},
-    compatibility,
     accept,
     ...gatewayOptions
   } = options
@@ -74,7 +71,6 @@ export async function startGatewayServer(options: GatewayServerOptions): Promise
   const althing = await open(url, {
     ...commandOptions,
     traces,
-    compatibility,
     accept,
     world: own,
     awaitStore: own === undefined || !url.startsWith('althing:'),
@@ -90,7 +86,7 @@ export async function startGatewayServer(options: GatewayServerOptions): Promise
     const copy = data === undefined ? undefined : 'rules'
     const rules = config === undefined ? {} : { routes: followRules(althing, config, copy) }
     gateway = await createGateway({ world, http: new NodeHttpProxyHost(), directory, store: althing.raw }, {
-      recentRoutesMax,
+      maxRecentRoutes,
       ...gatewayOptions,
       ...rules,
     } as RoutedGatewayOptions)

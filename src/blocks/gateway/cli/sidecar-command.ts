@@ -1,9 +1,9 @@
-import { chosenCompatibility, keeps } from '../../../core/contracts/compatibility.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import type { Command } from 'commander'
 import { isLoopback } from '../../../core/contracts/address.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { Sidecar } from './sidecar.ts'
+import { withRetiredSetting } from './retired-flag.ts'
 import { namingOptions } from '../../../cli/address-options.ts'
 import { addCommand, type Typed } from '../../../cli/command-form.ts'
 import { commandWorld, targetUrl, withAcceptOption } from '../../../cli/target.ts'
@@ -15,12 +15,7 @@ const takes = {
   '--listen <address>': ['address to listen on for requests', '127.0.0.1:7481'],
   '--insecure':
     'accept connections from other machines; anyone who can reach the address can then call every service',
-  '--compatibility <release>':
-    'use the routing defaults of this release, such as 0.5 (or $ALTHING_COMPATIBILITY)',
-  '--grace <duration>': [
-    'how long requests in flight may take to finish after SIGTERM',
-    keeps({}, 'gateway-grace') ? '5s' : '25s',
-  ],
+  '--grace <duration>': ['how long requests in flight may take to finish after SIGTERM', '25s'],
 } as const
 
 const more = `
@@ -32,12 +27,12 @@ Example:
 /** `althing sidecar`: calls services for programs of any language, until SIGTERM or SIGINT. */
 export function registerSidecarCommand(program: Command): void {
   const about = 'call services by their names from any language, through a proxy on this machine'
-  withAcceptOption(addCommand(program, 'sidecar', { about, isLocal: true, takes, more, run: runSidecar }))
+  const command = addCommand(program, 'sidecar', { about, isLocal: true, takes, more, run: runSidecar })
+  withAcceptOption(withRetiredSetting(command))
 }
 
 async function runSidecar(options: Typed<typeof takes>): Promise<void> {
   const { listen } = options
-  const compatibility = chosenCompatibility(options.compatibility)
   const graceMs = durationArgument('--grace', options.grace)
   if (!isLoopback(listen) && options.insecure !== true)
     throw invalidArgument(
@@ -49,7 +44,6 @@ async function runSidecar(options: Typed<typeof takes>): Promise<void> {
     Sidecar.start({
       url: await targetUrl(commandWorld(), options),
       listen,
-      compatibility,
       accept: options.accept,
     }),
   )

@@ -16,7 +16,7 @@ import { type Althing, open, type OpenOptions } from '../../althing.ts'
 import { refusedExchange, SidecarExchange } from '../server/sidecar-exchange.ts'
 import { commandOptions } from '../../../core/contracts/format-level.ts'
 
-export interface SidecarOptions extends Pick<OpenOptions, 'compatibility' | 'accept'> {
+export interface SidecarOptions extends Pick<OpenOptions, 'accept'> {
   /** Of the store that has the discovery. */
   readonly url: string
   /** `host:port`; port 0 takes a free one. */

@@ -144,7 +144,7 @@ export class GatewayExchange implements ProxyExchange {
 
   hedge(): ForwardStep | undefined {
     const { policy, counters, config, clock } = this.#context
-    if (this.#attempts.length >= config.attemptsMax) return undefined
+    if (this.#attempts.length >= config.maxAttempts) return undefined
     if (policy.socketIoOf(this.#request) !== undefined) return undefined
     const nowMs = clock.monotonicMs()
     const failedIds = new Set(this.#failedIds).add((this.#attempt as InstanceAttempt).instance.id)
@@ -287,7 +287,7 @@ export class GatewayExchange implements ProxyExchange {
   #refusalUnlessRetry({ failure, instanceId }: Failed): ProxyStep | undefined {
     const { policy, counters, config, clock } = this.#context
     const { status, error } = refusalAfter(this.#request.method, failure, instanceId)
-    const isLast = this.#attempts.length >= config.attemptsMax
+    const isLast = this.#attempts.length >= config.maxAttempts
     const isSafe =
       isRetrySafe(this.#request.method, failure) || this.#isHungHandshake({ failure, instanceId })
     if (isLast || !isSafe) return this.#refuse(status, error)
@@ -308,7 +308,7 @@ export class GatewayExchange implements ProxyExchange {
     }
     const { service, config } = this.#context
     if (route.cause === 'all-full') {
-      const max = config.requestsPerInstanceMax
+      const max = config.maxRequestsPerInstance
       const full = `the gateway is at its limit of ${max} requests in flight to each instance`
       return this.#refuse(503, refusal('overloaded', full, { max }))
     }
@@ -382,7 +382,7 @@ export class GatewayExchange implements ProxyExchange {
     const { config, policy } = this.#context
     const { replyTimeoutMs } = this.#match.rule
     if (!this.#request.isUpgrade) return replyTimeoutMs
-    const canMove = this.#attempts.length < config.attemptsMax && policy.size > 1
+    const canMove = this.#attempts.length < config.maxAttempts && policy.size > 1
     return config.hangAfterMs ?? replyTimeoutMs ?? (canMove ? handshakeMsMax : undefined)
   }
 

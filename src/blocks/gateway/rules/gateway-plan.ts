@@ -1,12 +1,6 @@
 import { invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
-import { resolveAliases } from '../../../core/contracts/option-aliases.ts'
 import { registryName } from '../../discovery/instance-entry.ts'
-import {
-  parseRoutingOptions,
-  routingAliases,
-  type RoutingConfig,
-  type RoutingOptions,
-} from '../gateway-options.ts'
+import { parseRoutingOptions, type RoutingConfig, type RoutingOptions } from '../gateway-options.ts'
 import type { GatewayRule } from './gateway-rule.ts'
 import { RuleTable } from './rule-table.ts'
 import { cookieOfService } from '../clients/sticky-cookie.ts'
@@ -42,7 +36,7 @@ export function gatewayPlan(rules: readonly GatewayRule[], shared: RoutingOption
     const service = registryName(`routes[${i}].service`, rule.service)
     const options = own.get(service) ?? {}
     own.set(service, options)
-    for (const [name, value] of Object.entries(resolveAliases(rule, routingAliases))) {
+    for (const [name, value] of Object.entries(rule)) {
       if (ownFields.has(name) || value === undefined) continue
       if (name in options && JSON.stringify(options[name]) !== JSON.stringify(value))
         throw invalidArgument(

@@ -6,6 +6,7 @@ import type { StandardSchema } from '../../../core/schemas/standard-schema.ts'
 import { gatewayPlan } from './gateway-plan.ts'
 import type { GatewayRule, ServiceRouting } from './gateway-rule.ts'
 import { priorities } from '../admission/load-shedding.ts'
+import { currentNames, withCurrentRuleNames } from '../migrations/rule-names.ts'
 
 const duration = z.union([z.number(), z.string().max(64)])
 const changes = z.record(z.string().max(256), z.string().max(4_096).nullable())
@@ -17,36 +18,26 @@ const serviceFields = {
   userHeader: z.string(),
   deviceHeader: z.string(),
   maxAttempts: z.number(),
-  attemptsMax: z.number(),
   retryRatio: z.number(),
   retriesPerSecondMin: z.number(),
   maxFailures: z.number(),
-  failuresMax: z.number(),
   ejectFor: duration,
   maxEjectFor: duration,
-  ejectForMax: duration,
   maxEjectShare: z.number(),
-  ejectShareMax: z.number(),
   maxSessions: z.number(),
-  sessionsMax: z.number(),
   sessionIdle: duration,
   maxRequests: z.number(),
-  requestsMax: z.number(),
   maxRequestsPerInstance: z.number(),
-  requestsPerInstanceMax: z.number(),
   maxTunnels: z.number(),
-  tunnelsMax: z.number(),
   slowStart: duration,
   hangAfter: duration,
   hedgeAfter: duration,
   priorityHeader: z.string(),
   latencyTarget: duration,
   maxClientRequests: z.number(),
-  clientRequestsMax: z.number(),
   clientRequestsPerSecond: z.number(),
   clientBurst: z.number(),
   maxClientTunnels: z.number(),
-  clientTunnelsMax: z.number(),
   routeHeaders: z.enum(['none', 'node', 'route']),
 } satisfies Record<keyof ServiceRouting, z.ZodType>
 
@@ -78,8 +69,15 @@ export interface GatewayRules {
   readonly routes?: readonly GatewayRule[]
 }
 
-/** The form alone: what JSON Schema can say of rules. */
-const rulesForm = z.object({ routes: z.array(rule).max(2_000) })
+const maxRules = 2_000
+const rulesForm = z.object({ routes: z.array(rule).max(maxRules) })
+
+/** A configuration checks each later write against this form, so the names of its stored rules stay valid. */
+const storedRule = rule.extend(
+  Object.fromEntries(
+    Object.entries(currentNames).map(([former, current]) => [former, serviceFields[current].optional()]),
+  ),
+)
 
 /** Throws `invalid-argument` where the rules are not of their form. */
 export function checkedRules(routes: unknown): readonly GatewayRule[] {
@@ -90,11 +88,11 @@ export function checkedRules(routes: unknown): readonly GatewayRule[] {
  * The schema of a configuration that holds gateway rules under `routes`. Pass it to `config.open()` or
  * `config.setSchema()`.
  */
-export const gatewayRules: StandardSchema<GatewayRules> = rulesForm
-  .partial()
+export const gatewayRules: StandardSchema<GatewayRules> = z
+  .object({ routes: z.array(storedRule).max(maxRules).overwrite(withCurrentRuleNames).optional() })
   .superRefine(({ routes = [] }, context) => {
     try {
-      gatewayPlan(routes as readonly GatewayRule[], {})
+      gatewayPlan(routes as unknown as readonly GatewayRule[], {})
     } catch (error) {
       context.addIssue({ code: 'custom', path: ['routes'], message: errorText(error) })
     }

@@ -67,6 +67,6 @@ export interface GatewayRule extends ServiceRouting {
   readonly actor?: ActorRouting
   /** The load-shedding priority of matching requests. Default: the gateway's. */
   readonly priority?: Priority
-  /** How long to wait for response headers. Default: the gateway's `limits.replyTimeoutMs`. */
+  /** How long to wait for response headers. Default: the gateway's `limits.replyTimeout`. */
   readonly replyTimeout?: Duration
 }

@@ -13,7 +13,6 @@ export type GatewayFault = (typeof gatewayFaults)[number]
 export interface GatewaySimulationOptions extends Partial<MachineRun<GatewayFault>> {
   readonly seed: number
   readonly hash: KeyHash
-  readonly compatibility?: '0.5'
   /** Users also call a route that fails on every instance. */
   readonly hasFailingRoute?: boolean
 }
@@ -60,7 +59,7 @@ const stepMs = 10
 const requestsPerStep = 12
 const usersPerInstance = 12
 const replyMs: Readonly<Record<Condition, number>> = { well: 10, crash: 1, hang: 1_000, fail: 10, slow: 400 }
-const attemptsMax = 3
+const maxAttempts = 3
 const newsMsMax = 300
 /** After its death an instance is in discovery for so long. */
 const ttlMs = 5_000
@@ -73,7 +72,7 @@ const joinMsMax = newsMsMax + 2_000 + agreeMs
 /** Of an instance's fair share, plus a few. */
 const loadBound = { factor: 2, more: 8 } as const
 const ejectMs = 5_000
-const failuresMax = 5
+const maxFailures = 5
 
 /**
  * Several gateways before hundreds of instances, with their real decisions, on virtual time. Rules: only instances that were unwell are ejected, and ever more rarely; no instance has
@@ -107,7 +106,7 @@ class GatewaySimulation {
   #violation: string | undefined
 
   constructor(options: GatewaySimulationOptions) {
-    const { seed, hash, compatibility, nodes, seconds = 60, faults = gatewayFaults } = options
+    const { seed, hash, nodes, seconds = 60, faults = gatewayFaults } = options
     this.#options = options
     this.#random = new SeededRandom(seed).fork('gateways')
     this.#faults = faults
@@ -124,7 +123,7 @@ class GatewaySimulation {
       return {
         name: `g${item}`,
         places,
-        policy: new GatewayPolicy(config, { hash, random, nowMs: 0, places, compatibility }),
+        policy: new GatewayPolicy(config, { hash, random, nowMs: 0, places }),
         failures: new Map(),
         batches: 0,
       }
@@ -283,7 +282,7 @@ class GatewaySimulation {
       this.#checkEjected(gateway, id)
       if (hasReply && this.#options.hasFailingRoute === true && this.#random.chance(0.01))
         this.#failRoute(gateway, id)
-      if (hasReply || question.failedIds.size + 1 >= attemptsMax) return
+      if (hasReply || question.failedIds.size + 1 >= maxAttempts) return
       const failedIds = new Set([...question.failedIds, id])
       this.#attempt(gateway, user, { ...question, failedIds, keepSession: condition !== 'crash' })
     })
@@ -291,7 +290,7 @@ class GatewaySimulation {
 
   #failRoute(gateway: Gateway, id: string): void {
     const { policy } = gateway
-    for (let user = 0; user < failuresMax; user++) {
+    for (let user = 0; user < maxFailures; user++) {
       const scope = policy.scopeOf(
         { target: `/pay/${user}` },
         { kind: 'user', key: `user:${user}`, address: '' },
@@ -303,7 +302,7 @@ class GatewaySimulation {
   #checkEjected({ name, policy, failures }: Gateway, id: string): void {
     const failed = failures.get(id) ?? []
     const isSpread = (by: 'user' | 'target'): boolean => failed.some((each) => each[by] !== failed[0]?.[by])
-    if (failed.length !== failuresMax || !isSpread('user') || !isSpread('target')) return
+    if (failed.length !== maxFailures || !isSpread('user') || !isSpread('target')) return
     const views = policy.view(this.#nowMs)
     const mayEject = views.filter(({ state }) => state === 'ejected').length < Math.floor(views.length / 2)
     if (mayEject && views.some((view) => view.id === id && view.state === 'up'))
@@ -392,6 +391,6 @@ export const machine: MachineSim = {
     simulateGateways({
       ...options,
       hash: key,
-      ...(options.seed % 2 === 0 && { compatibility: '0.5', hasFailingRoute: true }),
+      hasFailingRoute: options.seed % 2 === 0,
     }),
 }

@@ -43,7 +43,7 @@ class IdWorkload extends Workload {
       ttl: configuration.ttlMs,
       reserve: '400ms',
       onClockBack: random.pick(policies),
-      spinMax: 0,
+      maxSpin: 0,
     } as const
     const generator = await tried(
       user,
@@ -51,7 +51,7 @@ class IdWorkload extends Workload {
       refusals,
     )
     if (generator === undefined) return
-    const segment = service.segment('tag', { step: 5, stepMax: 40 })
+    const segment = service.segment('tag', { step: 5, maxStepSize: 40 })
     for (let bursts = random.integer(1, 10); bursts > 0 && !user.isStopping(); bursts--) {
       if (generator !== 'clock-back') await this.#burst(user, generator)
       const id = await tried(user, () => segment.nextAsync({ timeout: '2s' }), refusals)

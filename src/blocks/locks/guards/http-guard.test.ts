@@ -66,7 +66,7 @@ describe('a guarded HTTP resource', () => {
   })
 
   test('forgets nothing to make room: new resources are refused at the bound', () => {
-    const memory = new ProcessFenceMemory({ resourcesMax: 1 })
+    const memory = new ProcessFenceMemory({ maxResources: 1 })
     expect(memory.admit('a', { token: 1 })).toBe(true)
     expect(() => memory.admit('b', { token: 1 })).toThrow(expect.objectContaining({ code: 'overloaded' }))
     memory.forget('a')

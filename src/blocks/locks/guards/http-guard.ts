@@ -1,5 +1,5 @@
 import { AlthingError, invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
-import { resolveAliases } from '../../../core/contracts/option-aliases.ts'
+import { checkOptionNames } from '../../../core/contracts/call-options.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { FenceStamp } from '../../../core/block/fencing.ts'
 import { admit, type FenceState, initialFenceState } from './fence-state.ts'
@@ -29,24 +29,24 @@ export interface FenceMemory {
  */
 export class ProcessFenceMemory implements FenceMemory {
   readonly #states = new Map<string, FenceState>()
-  readonly #resourcesMax: number
+  readonly #maxResources: number
 
   /**
    * `maxResources` limits the tracked resources, from 1 to 10,000,000 (default 100,000). Beyond it, new
    * resources fail with `overloaded`.
    */
-  constructor(options: { readonly maxResources?: number; readonly resourcesMax?: number } = {}) {
-    const { resourcesMax } = resolveAliases(options, { maxResources: 'resourcesMax' })
-    this.#resourcesMax = wholeNumber('resourcesMax', resourcesMax ?? 100_000, 1, 10_000_000)
+  constructor(options: { readonly maxResources?: number } = {}) {
+    checkOptionNames(options, ['maxResources'])
+    this.#maxResources = wholeNumber('maxResources', options.maxResources ?? 100_000, 1, 10_000_000)
   }
 
   /** Records a lock holder's fencing token for `resource`. Returns false, and changes nothing, if it is stale. */
   admit(resource: string, stamp: FenceStamp): boolean {
     const before = this.#states.get(resource)
-    if (before === undefined && this.#states.size >= this.#resourcesMax) {
+    if (before === undefined && this.#states.size >= this.#maxResources) {
       throw refusal(
         'overloaded',
-        `the guard already tracks ${this.#resourcesMax} resources; raise maxResources, or forget deleted ones`,
+        `the guard already tracks ${this.#maxResources} resources; raise maxResources, or forget deleted ones`,
       )
     }
     const after = admit(before ?? initialFenceState, stamp)

@@ -55,7 +55,7 @@ function json(response: ServerResponse, value: unknown, status = 200): void {
   response.writeHead(status, { 'content-type': 'application/json; charset=utf-8' }).end(JSON.stringify(value))
 }
 
-const quick = { rules: { retry: { pause: 1 }, timeout: '5s' } } as const
+const quick = { rules: { retry: { backoff: { first: 1 } }, timeout: '5s' } } as const
 
 describe('a client of a service', () => {
   test('calls an operation by its name, with what it is given', async () => {
@@ -80,7 +80,7 @@ describe('a client of a service', () => {
       await instance(id, (_, response) =>
         ++seen[id] % 10 === 0 ? json(response, {}) : json(response, { error: overloaded('http', 1) }, 503),
       )
-    const rules = { retry: { pause: 1, budgetPerSecond: 0 } }
+    const rules = { retry: { backoff: { first: 1 }, budgetPerSecond: 0 } }
     const orders = althing.calls.to('orders', { rules, balancer: { policy: 'round-robin' } })
     const failures: unknown[] = []
     for (let i = 0; i < 60; i++) await orders.call('GET /').catch((error: unknown) => failures.push(error))
@@ -99,7 +99,7 @@ describe('a client of a service', () => {
 
   test("a caller's short deadline ejects no instance", async () => {
     for (const id of ['a', 'b']) await instance(id, () => {})
-    const orders = althing.calls.to('orders', { balancer: { policy: 'round-robin', failuresMax: 1 } })
+    const orders = althing.calls.to('orders', { balancer: { policy: 'round-robin', maxFailures: 1 } })
     const address = () => orders.run((at) => at.address)
     await address()
     const scope = { deadlineMs: althing.world.clock.monotonicMs() + 50, retriesLeft: 0 }

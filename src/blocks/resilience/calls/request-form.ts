@@ -1,5 +1,4 @@
 import { types } from 'node:util'
-import type { World } from '../../../core/contracts/world.ts'
 import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { HttpHeaders } from '../../../core/contracts/http.ts'
@@ -11,10 +10,7 @@ export interface SentBody {
 }
 
 /** Forms and bytes are sent as `fetch` sends them, other objects as JSON. Rejects with `invalid-argument`. */
-export async function bodyOf(
-  world: Pick<World, 'compatibility'>,
-  body: unknown,
-): Promise<SentBody | undefined> {
+export async function bodyOf(body: unknown): Promise<SentBody | undefined> {
   if (body === undefined) return undefined
   if (typeof body === 'string' || body instanceof Uint8Array) return { bytes: body, headers: {} }
   if (Symbol.asyncIterator in Object(body))

@@ -1,7 +1,6 @@
 import { channel } from 'node:diagnostics_channel'
 import { withAnySignal } from '../../../core/base/any-signal.ts'
 import { errorText } from '../../../core/base/error-text.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import { parseSharedJson } from '../../../core/contracts/values.ts'
 import { AlthingError, invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
 import type { HttpAnswer, HttpClient } from '../../../core/contracts/http-client.ts'
@@ -55,7 +54,7 @@ export interface InstanceContext extends CallContext {
 }
 
 export interface ServiceClientParts {
-  readonly world: Pick<World, 'clock' | 'compatibility'>
+  readonly world: Pick<World, 'clock'>
   readonly http: HttpClient
   readonly policy: Policy
   readonly balancer: () => Promise<ServiceBalancer>
@@ -71,12 +70,10 @@ export class ServiceClient<Api extends object = ServiceApi> {
   readonly service: string
   readonly #parts: ServiceClientParts
   readonly #throttle = new ClientThrottle()
-  readonly #judgesRoutes: boolean
 
   constructor(service: string, parts: ServiceClientParts) {
     this.service = service
     this.#parts = parts
-    this.#judgesRoutes = !keeps(parts.world, 'failing-route')
   }
 
   /**
@@ -138,7 +135,7 @@ export class ServiceClient<Api extends object = ServiceApi> {
 
   /**
    * Runs a non-HTTP call against an instance, and retries on another under the service's policy. With `once`,
-   * retries only errors with `outcome: 'none'`. `route` names the operation: with `compatibility: '0.5'`, its
+   * retries only errors with `outcome: 'none'`. `route` names the operation: its
    * failures alone do not eject an instance that serves other routes.
    */
   async run<T>(
@@ -159,7 +156,7 @@ export class ServiceClient<Api extends object = ServiceApi> {
       const throttled = throttle?.refusal(clock.monotonicMs())
       if (throttled !== undefined) throw throttled
       const balancer = await this.#parts.balancer()
-      const picked = balancer.pick(key, tried, this.#judgesRoutes ? route : undefined)
+      const picked = balancer.pick(key, tried, route)
       const { id, address } = picked.instance
       const { leftMs } = context
       try {
@@ -197,7 +194,7 @@ export class ServiceClient<Api extends object = ServiceApi> {
     const { path: target, signal, key } = request
     if (!target.startsWith('/')) throw invalidArgument('path', target, 'a path that starts with /')
     const method = (request.method ?? 'GET').toUpperCase()
-    const body = await bodyOf(this.#parts.world, request.body)
+    const body = await bodyOf(request.body)
     const own = { ...body?.headers, ...fieldsOf(request.headers) }
     const { repeatable = isRepeatable(method, own) } = request
     const attempt = async ({ address, ...at }: InstanceContext): Promise<T> => {

@@ -37,7 +37,7 @@ export class LimitCensus {
     const { kvs, count } = await store.range({ ...prefixRange(reportsPrefix), limit: sampleSize }, { signal })
     const counts = new Map<string, number>()
     for (const kv of kvs) {
-      const shared = policyReportIn(kv)?.limits?.filter(({ isShared }) => isShared)
+      const shared = policyReportIn(kv)?.limits.filter(({ isShared }) => isShared)
       for (const name of new Set(shared?.map((limit) => limit.name)))
         counts.set(name, (counts.get(name) ?? 0) + count / kvs.length)
     }

@@ -29,7 +29,6 @@ import {
   type LimitStatus,
   type PolicyReport,
 } from './policy-report.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import { didYouMean, noSuchName } from '../../../core/contracts/no-such-name.ts'
 import { grouped } from '../../../core/base/grouped.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
@@ -128,7 +127,7 @@ export class PolicyOverview {
   ): Promise<(LimitStatus & { instances: number; isChanged: boolean })[]> {
     const { kvs } = await readWholeRange(this.#store, prefixRange(reportsPrefix), options)
     const { values } = await this.#orders(options)
-    const all = kvs.flatMap((kv) => limitsIn(policyReportIn(kv)))
+    const all = kvs.flatMap((kv) => policyReportIn(kv)?.limits ?? [])
     return [...grouped(all, ({ name }) => name)]
       .map(([name, seen]) => ({
         ...(seen[0] as LimitStatus),
@@ -166,8 +165,8 @@ export class PolicyOverview {
   }
 
   /**
-   * Returns a warning if no running process has the name. With `compatibility: '0.5'` it rejects instead, unless
-   * the name has an earlier order, which must remain removable.
+   * Rejects with `not-found` if no running process has the name. It returns a warning instead if the name has
+   * an earlier order, which must remain removable.
    */
   async checkName(
     name: string,
@@ -179,11 +178,7 @@ export class PolicyOverview {
     const names = known.filter(({ instances }) => instances > 0).map((each) => each.name)
     if (names.includes(name)) return undefined
     const warning = `no running process reports a ${kind} named "${name}"${didYouMean(name, names)}`
-    if (
-      keeps(this.#world, 'unknown-names') ||
-      Object.hasOwn((await this.#orders(options)).values, orderKey(name))
-    )
-      return warning
+    if (Object.hasOwn((await this.#orders(options)).values, orderKey(name))) return warning
     throw refusal('not-found', warning, { name })
   }
 
@@ -236,15 +231,6 @@ export class PolicyOverview {
       }
     }
   }
-}
-
-function limitsIn({ limits, policies = [] }: Partial<PolicyReport> = {}): readonly LimitStatus[] {
-  return (
-    limits ??
-    policies.flatMap(({ name, limit, refused }) =>
-      limit ? { ...limit, name, kind: 'policy', refused: refused.limit } : [],
-    )
-  )
 }
 
 function withoutUndefined<T extends object>(value: T): T {

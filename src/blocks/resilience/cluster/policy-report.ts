@@ -26,8 +26,7 @@ export interface PolicyStatus extends PolicyView {
 export interface PolicyReport {
   readonly program: string
   readonly policies: readonly PolicyStatus[]
-  /** Absent before release 0.5. */
-  readonly limits?: readonly LimitStatus[]
+  readonly limits: readonly LimitStatus[]
   readonly budgets?: readonly BudgetReport[] | undefined
 }
 
@@ -62,5 +61,7 @@ export async function budgetReports(store: Store, options: CallOptions = {}): Pr
 /** `undefined` for an entry of another form. */
 export function policyReportIn(kv: KeyValue): PolicyReport | undefined {
   const report = objectFromBytes<PolicyReport>(kv.value)
-  return Array.isArray(report?.policies) ? (report as PolicyReport) : undefined
+  return Array.isArray(report?.policies) && Array.isArray(report.limits)
+    ? (report as PolicyReport)
+    : undefined
 }

@@ -219,8 +219,6 @@ test.each([
   }),
 )
 
-const newest = (app: App): ResilienceService =>
-  new ResilienceService({ ...app, world: { ...app.world, compatibility: '0.6' } })
 const perHour = { calls: 120, every: '1h', shared: true } as const
 
 async function admitted(limit: CallLimit, key: string, calls: number): Promise<number> {
@@ -236,10 +234,12 @@ test.for([
 ])('without the store, one of $processes processes admits $share of 120 calls', (given) =>
   simulate(async (app, bed) => {
     const rules = { ...perHour, aloneShare: given.aloneShare }
-    const [limit] = Array.from({ length: given.processes }, () => newest(app).limit('pages', rules))
+    const [limit] = Array.from({ length: given.processes }, () =>
+      new ResilienceService(app).limit('pages', rules),
+    )
     // Neither a process with other limits counts, nor one that has left.
-    newest(app).limit('others', rules)
-    const leaving = newest(app)
+    new ResilienceService(app).limit('others', rules)
+    const leaving = new ResilienceService(app)
     leaving.limit('pages', rules)
     await sleep(app.world, 5_000)
     await leaving.close()
@@ -252,7 +252,7 @@ test.for([
 
 test('a large fleet estimates its size', () =>
   simulate(async (app, bed) => {
-    const [limit] = Array.from({ length: 40 }, () => newest(app).limit('pages', perHour))
+    const [limit] = Array.from({ length: 40 }, () => new ResilienceService(app).limit('pages', perHour))
     await sleep(app.world, 10_000)
     bed.isolate('node')
     expect(await admitted(limit as CallLimit, 'ada', 10)).toBe(3)
@@ -260,7 +260,7 @@ test('a large fleet estimates its size', () =>
 
 test('a stall refuses nobody below the limit, and gives nobody a second one', () =>
   simulate(async (app, bed) => {
-    const limit = newest(app).limit('pages', perHour)
+    const limit = new ResilienceService(app).limit('pages', perHour)
     expect(await admitted(limit, 'eve', 115)).toBe(115)
     app.world.timers.after(1_500, bed.isolate('node'))
     const passed = await Promise.all([admitted(limit, 'ada', 30), admitted(limit, 'eve', 30)])

@@ -11,7 +11,7 @@ import { type CreateWorkload, Workload } from '../../../testing/recipe-simulatio
 
 const policyName = 'orders'
 const limit = { calls: 20, every: '1s', shared: true, aloneShare: 0 } as const
-const breaker = { failures: 3, openFor: '500ms', openForMax: '2s', shared: true } as const
+const breaker = { failures: 3, openFor: '500ms', maxOpenFor: '2s', shared: true } as const
 const callerTtlMs = 10_000
 /** Of two clocks that drift apart. */
 const drift = 0.1

@@ -5,7 +5,6 @@ import { addCommand } from '../../../cli/command-form.ts'
 import { given, orderOf, release, showOne, showOrRelease } from '../../locks/cli/locks-command.ts'
 import { about, operations } from '../semaphore-operations.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import { SemaphoreOverview } from '../semaphore-overview.ts'
 
 /** `althing semaphores [NAME]` */
@@ -27,7 +26,7 @@ export function registerSemaphoresCommand(program: Command): void {
         const overview = new SemaphoreOverview(desk.store, desk.world)
         if ((await overview.explain(order.name, {})).limit === undefined) {
           const unused = `semaphore "${name}" has no holder and no limit yet${await overview.suggestion(order.name)}`
-          if (limit === null && !keeps(desk.world, 'unknown-names')) throw refusal('not-found', unused)
+          if (limit === null) throw refusal('not-found', unused)
           // Setting a limit ahead of the first holder is how an operator defines a semaphore.
           if (typed.json !== true) process.stderr.write(`althing: ${unused}\n`)
         }

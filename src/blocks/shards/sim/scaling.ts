@@ -36,7 +36,7 @@ const settleMs = 2_000
 
 /** Puts into real nodes on machines of finite speed. The clients are real too, and their machines are never the limit. */
 export async function measureScaling(options: ScalingOptions): Promise<ScalingResult> {
-  const simulation = new Simulation({ seed: 1, logCapacity: 0, eventsMax: Number.MAX_SAFE_INTEGER })
+  const simulation = new Simulation({ seed: 1, logCapacity: 0, maxEvents: Number.MAX_SAFE_INTEGER })
   const members = Array.from({ length: options.machines }, (_, i) => ({
     id: i + 1,
     address: `node${i + 1}:7400`,

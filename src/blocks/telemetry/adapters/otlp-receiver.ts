@@ -10,7 +10,7 @@ import type { PostClient } from './post-client.ts'
 export interface Receiver {
   /** Resolves with the body of the answer. Rejects with a `retryable` error where the same may be sent again. */
   post(path: string, body: Uint8Array, type: 'application/x-protobuf' | 'application/json'): Promise<Buffer>
-  /** Whether it is a node or console of 0.5 or later. An empty export of the signal finds out. */
+  /** Whether it is an Althing node or console. An empty export of the signal finds out. */
   isAlthing(signal: Signal): Promise<boolean>
   close(): Promise<void>
 }

@@ -4,7 +4,6 @@ import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { shortText } from '../../../core/block/names.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import { type PgModule, traceDrivers, tracePg } from '../tracing/database-calls.ts'
 import { ProgramCounts } from './program-counts.ts'
 import { type OpenTelemetryApi, OpenTelemetryBridge } from '../tracing/open-telemetry.ts'
@@ -111,7 +110,7 @@ class ProgramTracer {
   readonly #tracer: Tracer
   readonly #sink: SpanSink
   readonly #figures: ProgramFigures
-  readonly #untraceDrivers: (() => void) | undefined
+  readonly #untraceDrivers: () => void
 
   /** Throws `invalid-argument`. */
   constructor({ program, ...parts }: ProgramTracerParts, options: TraceOptions) {
@@ -127,15 +126,14 @@ class ProgramTracer {
     })
     this.#figures = new ProgramFigures({ ...parts, to }, rules)
     this.#tracer.start()
-    // With a subscriber, drivers work more for every call, and ioredis no longer reports unhandled rejections.
-    if (options.pg !== undefined || !keeps(parts.world, 'driver-spans')) this.#untraceDrivers = traceDrivers()
+    this.#untraceDrivers = traceDrivers()
     if (options.pg !== undefined) tracePg(options.pg)
   }
 
   /** Sends what still waits. */
   async close(): Promise<void> {
     this.#tracer.stop()
-    this.#untraceDrivers?.()
+    this.#untraceDrivers()
     await Promise.all([this.#sink.close(), this.#figures.close()])
   }
 }

@@ -4,7 +4,6 @@ import { operations as logOperations } from '../server/logs/log-operations.ts'
 import { operations } from '../server/traces/trace-operations.ts'
 import { registerOperation } from '../../../cli/operation-commands.ts'
 import { formatChanges } from '../server/traces/format-traces.ts'
-import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { orAtConsole } from './ask-console.ts'
 
 /** `althing traces` */
@@ -24,12 +23,7 @@ export function registerLatencyCommand(program: Command): void {
   const latency: typeof operations.latency = {
     ...operations.latency,
     run: async (desk, input, call) => {
-      lead = await orAtConsole(operations.compare)
-        .run(desk, input, call)
-        .then(formatChanges, (error: unknown) => {
-          if (!isAlthingError(error, 'incompatible-peer')) throw error
-          return 'Upgrade the nodes to see what changed.\n'
-        })
+      lead = formatChanges(await orAtConsole(operations.compare).run(desk, input, call))
       return await orAtConsole(operations.latency).run(desk, input, call)
     },
     remark: (reports) => (reports.length === 0 ? '' : `${lead}\n`),

@@ -5,8 +5,6 @@ import { currentScope } from '../../../core/block/call-scope.ts'
 import { beginSent, endHttp } from '../../../core/contracts/http-tracing.ts'
 import { type TraceContext, traceHeaders } from '../../../core/contracts/trace-context.ts'
 import { currentOperation, isHeadSampling, type Operation } from '../../../core/contracts/tracing.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
-import type { World } from '../../../core/contracts/world.ts'
 
 /** A request of undici, by which `fetch` of Node.js sends too. */
 interface UndiciRequest {
@@ -59,16 +57,6 @@ export class SentRequests {
       queueMicrotask(() => response.complete && end())
     },
   }
-  /** What a request of `node:http` gets. */
-  readonly #ofNode: Readonly<Record<'hasSpan' | 'hasPath' | 'hasHeaders', boolean>>
-
-  constructor(world: Pick<World, 'compatibility'>) {
-    this.#ofNode = {
-      hasSpan: !keeps(world, 'http-spans'),
-      hasPath: !keeps(world, 'http-paths'),
-      hasHeaders: !keeps(world, 'http-traceparent'),
-    }
-  }
 
   start(): void {
     for (const [name, listener] of Object.entries(this.#listeners)) subscribe(name, listener as () => void)
@@ -79,12 +67,11 @@ export class SentRequests {
   }
 
   #beginNode(request: ClientRequest): void {
-    const { hasSpan, hasPath, hasHeaders } = this.#ofNode
-    if (!hasSpan || nodeRequests.has(request)) return
+    if (nodeRequests.has(request)) return
     const isWanted = currentOperation() !== undefined && !request.hasHeader('traceparent')
     const address = String(request.getHeader('host') ?? request.host)
     const operation = isWanted
-      ? beginSent({ method: request.method, target: hasPath ? request.path : undefined }, address)
+      ? beginSent({ method: request.method, target: request.path }, address)
       : undefined
     nodeRequests.set(request, operation)
     if (operation === undefined) return
@@ -95,7 +82,7 @@ export class SentRequests {
       if (response?.complete === true) endHttp(operation, response.statusCode ?? 0)
       else operation.end('failed', 'the connection closed before the response ended')
     })
-    if (!hasHeaders || request.headersSent) return
+    if (request.headersSent) return
     for (const [name, value] of Object.entries(traceHeaders(operation.context)))
       if (!request.hasHeader(name)) request.setHeader(name, value)
   }

@@ -33,7 +33,7 @@ const outwaitMs = 1_000
 const idleReadMs = 0.1
 
 export interface TracerOptions {
-  readonly world: Pick<World, 'clock' | 'random' | 'timers' | 'compatibility'>
+  readonly world: Pick<World, 'clock' | 'random' | 'timers'>
   /** Name of the program, and of this process of it. */
   readonly service: string
   readonly instance: string
@@ -75,7 +75,7 @@ export class Tracer implements TraceHome {
     this.program = `${options.service} (${options.instance})`
     const { clock, random } = options.world
     this.ids = new RandomIds(random)
-    this.#sent = new SentRequests(options.world)
+    this.#sent = new SentRequests()
     this.#blocks = new LoopBlocks(options.world)
     this.#originMs = clock.wallMs() - clock.monotonicMs()
   }

@@ -94,7 +94,7 @@ describe('the checkers of consistency levels', () => {
     expect(() => checkSessionGuarantees(overlapping)).toThrow('overlaps')
     expect(() => checkEventualConsistency(history('a:x=1'), { settledAt: 3 })).toThrow('settledAt is 3')
     expect(() => checkBoundedStaleness([], { bound: Number.NaN })).toThrow('bound is')
-    expect(checkSequentialConsistency(history('a:x=1 b:x?1'), { stepsMax: 1 }).verdict).toBe('unknown')
+    expect(checkSequentialConsistency(history('a:x=1 b:x?1'), { maxSteps: 1 }).verdict).toBe('unknown')
   })
 
   test.each([

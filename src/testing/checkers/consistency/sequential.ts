@@ -1,5 +1,4 @@
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
-import { resolveAliases } from '../../../core/contracts/option-aliases.ts'
 import type { Operation } from '../../history/operation.ts'
 import { FindingsCollector, type FindingsResult, type Verdict } from '../verdict.ts'
 import { type SessionOptions, traceAccesses } from './accesses.ts'
@@ -11,8 +10,6 @@ import { SerialSearch } from './serial-search.ts'
 export interface SequentialOptions extends SessionOptions {
   /** The maximum number of search steps, after which the verdict is `unknown`. Default: 1,000,000. */
   readonly maxSteps?: number
-  /** @deprecated Use `maxSteps`. */
-  readonly stepsMax?: number
 }
 
 /** The result of {@link checkSequentialConsistency}. */
@@ -30,12 +27,12 @@ export function checkSequentialConsistency(
   operations: readonly Operation[],
   options: SequentialOptions = {},
 ): SequentialResult {
-  const { stepsMax = 1_000_000 } = resolveAliases(options, { maxSteps: 'stepsMax' })
-  wholeNumber('stepsMax', stepsMax, 1)
+  const { maxSteps = 1_000_000 } = options
+  wholeNumber('maxSteps', maxSteps, 1)
   const findings = new FindingsCollector()
   const order = new Precedence(traceAccesses(operations, findings, options))
   const contradiction = order.close() ?? infer(order)
-  const verdict = contradiction === undefined ? new SerialSearch(order).run(stepsMax) : 'violation'
+  const verdict = contradiction === undefined ? new SerialSearch(order).run(maxSteps) : 'violation'
   if (verdict === 'violation')
     findings.add('sequential', contradiction ?? 'no order of the operations explains all reads')
   const result = findings.result()

@@ -26,12 +26,12 @@ export class SerialSearch {
     this.#count(this.#keysRead.get(undefined) ?? [], 1)
   }
 
-  run(stepsMax: number): Verdict {
+  run(maxSteps: number): Verdict {
     const visited = new Set<string>()
     const path: { readonly access: Access; readonly others: Access[] }[] = []
     let choices = this.#choices()
     for (let steps = 0; path.length < this.#order.accesses.length; steps++) {
-      if (steps === stepsMax) return 'unknown'
+      if (steps === maxSteps) return 'unknown'
       const access = choices.shift()
       if (access === undefined) {
         const last = path.pop()

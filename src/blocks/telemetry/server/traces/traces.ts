@@ -1,7 +1,7 @@
 import { grouped } from '../../../../core/base/grouped.ts'
 import type { Desk } from '../../../../core/block/operation.ts'
 import { durationArgument } from '../../../../core/contracts/duration-argument.ts'
-import { invalidArgument, isAlthingError, refusal } from '../../../../core/contracts/errors.ts'
+import { invalidArgument, refusal } from '../../../../core/contracts/errors.ts'
 import type { World } from '../../../../core/contracts/world.ts'
 import type { Change } from '../../analysis/change.ts'
 import { findChanges } from '../../analysis/changes.ts'
@@ -101,11 +101,8 @@ export class Traces {
     return { period: { sinceMs, untilMs, traces: traces.length }, observations, requests }
   }
 
-  /** Nodes of 0.4 have none. */
   #counts(question: Question): Promise<readonly WorkCount[]> {
-    return this.#list<WorkCount>('telemetry.counts', question).catch((error: unknown) =>
-      isAlthingError(error, 'incompatible-peer') ? [] : Promise.reject(error),
-    )
+    return this.#list('telemetry.counts', question)
   }
 
   async #list<Item>(call: string, given: Question): Promise<readonly Item[]> {

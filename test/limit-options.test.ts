@@ -5,8 +5,6 @@ import { createGateway } from 'althing/traffic'
 import { NodeHttpProxyHost } from 'althing/world'
 import { expect, test } from 'vitest'
 import { ConfigService } from '../src/blocks/config/config.ts'
-import { routingAliases } from '../src/blocks/gateway/gateway-options.ts'
-import { gatewayPlan } from '../src/blocks/gateway/rules/gateway-plan.ts'
 import { IdService } from '../src/blocks/ids/id-service.ts'
 import { LockService } from '../src/blocks/locks/lock.ts'
 import { runCommand } from '../src/cli/command-run.test-support.ts'
@@ -20,6 +18,19 @@ const gateway = ({ world, discovery }: Althing, options: object) =>
   )
 const partsOf = ({ raw, world }: Althing) => ({ store: raw, world, accept: ['durable' as const] })
 
+const routingLimits = [
+  'maxAttempts',
+  'maxFailures',
+  'maxEjectFor',
+  'maxEjectShare',
+  'maxSessions',
+  'maxRequests',
+  'maxRequestsPerInstance',
+  'maxTunnels',
+  'maxClientRequests',
+  'maxClientTunnels',
+]
+
 const calls: [names: string[], call: (althing: Althing, options: object) => unknown][] = [
   [['maxMessages'], ({ bus }, options) => bus.subscribe('a', () => {}, options)],
   [['maxEntries', 'maxWeight'], ({ world }, options) => createMemoryCache({ world, ...options })],
@@ -32,11 +43,10 @@ const calls: [names: string[], call: (althing: Althing, options: object) => unkn
   [['maxStepSize'], ({ ids }, options) => ids.segment('a', options)],
   [['maxLosses'], ({ queues }, options) => queues.open('a').add(1, options)],
   [['maxOpenFor'], ({ resilience }, breaker) => resilience.policy('a', { breaker })],
-  [['maxPause'], ({ resilience }, retry) => resilience.policy('a', { retry })],
   [['maxLeases', 'maxKeysPerLease'], (_, bounds) => checkStoreBounds(bounds)],
   [['maxSkewMs'], (_, options) => new HybridClock(options)],
   [
-    ['maxMissed', 'maxRuns', 'maxAttempts', 'maxHistory'],
+    ['maxMissed', 'maxRuns', 'maxHistory'],
     ({ cron }, options) => cron.schedule({ name: 'a', every: '1h', run() {}, ...options }),
   ],
   [
@@ -45,11 +55,8 @@ const calls: [names: string[], call: (althing: Althing, options: object) => unkn
       discovery.register({ service: 'a', address: '127.0.0.1:1', check: { run() {}, flap } }),
   ],
   [['maxPicksPerInstance', 'maxFailures'], ({ discovery }, options) => discovery.balancer('a', options)],
-  [[...Object.keys(routingAliases), 'maxRecentRoutes'], gateway],
-  [
-    Object.keys(routingAliases),
-    (althing, options) => gateway(althing, { routes: [{ service: 'a', ...options }] }),
-  ],
+  [[...routingLimits, 'maxRecentRoutes'], gateway],
+  [routingLimits, (althing, options) => gateway(althing, { routes: [{ service: 'a', ...options }] })],
   [
     ['maxRequestBodyBytes', 'maxReplayBytes', 'maxClientConnections', 'maxInstanceConnections'],
     (althing, limits) => gateway(althing, { limits }),
@@ -59,21 +66,12 @@ const calls: [names: string[], call: (althing: Althing, options: object) => unkn
 test.each(calls)('%j reach the checks of their options', async (names, call) => {
   await using althing = await open('memory:', { accept: ['durable'] })
   for (const name of names)
-    await expect(async () => await call(althing, { [name]: -7 })).rejects.toThrow(
-      new RegExp(`${name.replace(/^max|Size$/g, '')}(Max)? is -7`, 'i'),
-    )
-})
-
-test("a rule's alias overrides the gateway's option under its older name", () => {
-  const { services } = gatewayPlan([{ service: 'a', maxAttempts: 2 }], { attemptsMax: 5 })
-  expect(services.get('a')?.attemptsMax).toBe(2)
+    await expect(async () => await call(althing, { [name]: -7 })).rejects.toThrow(`${name} is -7`)
 })
 
 test.each([
   ['tenant a --max 0.5', { tenants: { a: { most: 0.5 } } }],
-  ['tenant a --most 0.5', { tenants: { a: { most: 0.5 } } }],
   ['configure --reserve-after 7s', { patienceMs: 7_000 }],
-  ['configure --patience 7s', { patienceMs: 7_000 }],
 ])('althing compute %s', async (typed, settings) => {
   const { out } = await runCommand(['compute', ...typed.split(' '), '--url', 'memory:', '--json'])
   expect(JSON.parse(out)).toMatchObject(settings)

@@ -1,0 +1,36 @@
+// Up to 0.7, an operator could store a policy's rules under names that no longer exist.
+import type { JsonValue } from '../../../core/base/json-value.ts'
+
+type Fields = Readonly<Record<string, JsonValue>>
+
+/** Returns an operator's changes under today's names. `inCode` is the `retry` rule that they change. */
+export function withCurrentRuleNames(changes: Fields, inCode: JsonValue | undefined): Fields {
+  const { breaker, retry } = changes
+  return {
+    ...changes,
+    ...(isObject(breaker) && { breaker: currentBreaker(breaker) }),
+    ...(isObject(retry) && { retry: currentRetry(retry, fieldsOf(inCode)) }),
+  }
+}
+
+function currentBreaker({ openForMax, ...breaker }: Fields): Fields {
+  return openForMax === undefined ? breaker : { ...breaker, maxOpenFor: openForMax }
+}
+
+/** A change of `backoff` replaces it whole, while each former name changed one of its ends. */
+function currentRetry({ pause, pauseMax, maxPause, ...retry }: Fields, inCode: Fields): Fields {
+  const ends = Object.entries({ first: pause, max: pauseMax === undefined ? maxPause : pauseMax })
+  const changed = Object.fromEntries(ends.filter(([, value]) => value !== undefined)) as Fields
+  if (Object.keys(changed).length === 0) return retry
+  const backoff = { ...fieldsOf(inCode['backoff']), ...changed, ...fieldsOf(retry['backoff']) }
+  const kept = Object.entries(backoff).filter(([, value]) => value !== null)
+  return { ...retry, backoff: Object.fromEntries(kept) }
+}
+
+function fieldsOf(value: JsonValue | undefined): Fields {
+  return isObject(value) ? value : {}
+}
+
+function isObject(value: JsonValue | undefined): value is Fields {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}
