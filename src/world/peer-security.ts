@@ -1,5 +1,5 @@
 // Connections between application processes. The caller sends `peerPreface`, and then starts TLS with a peer key.
-// The preface lets one port also serve older releases, whose first bytes are the plain preface or the cluster's TLS.
+// The preface lets one port also serve callers whose first bytes are the plain preface or the cluster's TLS.
 import type net from 'node:net'
 import type { ConnectionIdentity, PeerKey } from '../core/contracts/world.ts'
 import { PskServer } from './pre-shared-keys.ts'

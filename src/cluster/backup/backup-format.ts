@@ -4,7 +4,7 @@ import { crc32 } from 'node:zlib'
  * A backup: a stream of bytes, in a file or not, that states what it holds and can be checked by itself.
  *
  *     0   8 bytes  "ALTHBKUP"
- *     8   u32      format version: the oldest that has all its kinds of sections, so that earlier releases read it if they can
+ *     8   u32      format version: the oldest that has all its kinds of sections
  *     12  blocks
  *
  *     block   u32 length of the data | u8 kind | u32 CRC-32 of number, length, kind and data, seeded with that of the block before | data
@@ -90,7 +90,7 @@ export interface BackupGroupEnd {
 }
 
 export interface BackupEnd {
-  /** Absent in backups of earlier releases. */
+  /** A stored backup may lack it. */
   readonly lacks?: readonly BackupGap[] | undefined
   readonly groups: number
   readonly bytes: number

@@ -64,9 +64,9 @@ export const replyStatus = {
   more: 2,
   /** Sent with id 0, unasked: the leader changed. body: member id, 0 for none. */
   leader: 3,
-  /** Sent with id 0, unasked: the members changed. body: as in the welcome, [version, members]. Older clients pass it over. */
+  /** Sent with id 0, unasked: the members changed. body: as in the welcome, [version, members]. */
   members: 4,
-  /** Sent with id 0, unasked: requests of this connection wait. body: how many fewer it should have in flight. Older clients pass it over. */
+  /** Sent with id 0, unasked: requests of this connection wait. body: how many fewer it should have in flight. */
   busy: 5,
 } as const
 
@@ -77,7 +77,7 @@ const timeoutMsMax = 2 ** 32 - 1
 export const forwardedFlag = 1
 /** Set by a node that speaks for a caller: the body is `[PrincipalRef, body]`. */
 export const speaksForFlag = 2
-/** The request finishes work: it overtakes others and is never shed. Older nodes ignore it. */
+/** The request finishes work: it overtakes others and is never shed. */
 export const finishingFlag = 4
 
 export interface Request {
@@ -106,8 +106,8 @@ export interface Hello extends NodeLocation {
   /** The consensus protocol of a peer's default store. Default: raft. */
   readonly protocol?: string
   /**
-   * Identifies the initial state of a peer's logs, such as a restored backup. Absent from older releases, and
-   * from invited nodes that know of no backup.
+   * Identifies the initial state of a peer's logs, such as a restored backup. Absent from
+   * invited nodes that know of no backup.
    */
   readonly origin?: string | undefined
   /**

@@ -63,8 +63,6 @@ interface NewGroups {
 
 const replicasDefault = 3
 const replicasMax = 9
-/** The first version of the messages between nodes whose speakers read the model in a descriptor. Others would take the group for a store. */
-const modelsVersion = 4
 const writeAttempts = 8
 const waitMsDefault = 10_000
 /** Descriptors in one transaction. */
@@ -134,8 +132,7 @@ export class GroupRegistry {
     { names, replicas = replicasDefault, leaderRegion, model, protocol, minInSync }: NewGroups,
     more: (ids: readonly GroupId[]) => readonly SystemChange[] = () => [],
   ): Promise<GroupDescriptor[] | undefined> {
-    const { system, groups: known, membership } = this.#options
-    if (model !== undefined || protocol !== undefined) membership.assertAllSpeak(modelsVersion)
+    const { system, groups: known } = this.#options
     const taken = names.find((name) => known.named(name) !== undefined)
     if (taken !== undefined) throw conflict(`group ${taken} already exists`)
     if (known.all.size + names.length > groupsMax)

@@ -5,14 +5,7 @@ import type { CopyStart, ReplicatedGroup } from '../replication/replicated-group
 import type { Callback, Feed, FeedSink, GroupCopy } from '../store/group-copy.ts'
 import { callCluster } from '../client/call.ts'
 import { EndpointPool } from '../client/endpoint-pool.ts'
-import {
-  eventually,
-  get,
-  greetingAs,
-  GrowingCluster,
-  put,
-  sleep,
-} from '../node/growing-cluster.test-support.ts'
+import { eventually, get, GrowingCluster, put, sleep } from '../node/growing-cluster.test-support.ts'
 import { groupVerbs, methods } from '../client/protocol.ts'
 import { RpcConnection } from '../client/rpc-connection.ts'
 
@@ -182,17 +175,11 @@ describe('a group of another model than the store', () => {
     })
   })
 
-  test('refuses what it cannot do, and cannot be made of what a member does not know', async () => {
-    const cluster = new GrowingCluster(33, 3, options, (id, world) =>
-      id === 3 ? greetingAs(3, world) : world,
-    )
+  test('refuses what it cannot do', async () => {
+    const cluster = new GrowingCluster(33, 3, options)
     await cluster.client(async (world) => {
       const create = (model: string) => cluster.refusal(world, 'group.create', { name: 'journal', model })
       expect(await create('nothing')).toMatchObject({ code: 'invalid-argument' })
-      expect(await create('journal')).toMatchObject({
-        code: 'incompatible-peer',
-        message: expect.stringContaining('nodes 3'),
-      })
       await cluster.operate(world, 'group.create', { name: 'journal' })
       const client = new JournalClient(world, cluster)
       await expect(client.call(groupVerbs.read, '0')).rejects.toMatchObject({ code: 'invalid-argument' })

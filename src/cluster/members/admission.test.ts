@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
-import { GrowingCluster } from '../node/growing-cluster.test-support.ts'
+import { GrowingCluster, get, greetingAs, put, sleep } from '../node/growing-cluster.test-support.ts'
+import { decodeJoinToken } from './join-token.ts'
 import { peerVersion } from '../transport/message-codec.ts'
 import type { Hello } from '../client/protocol.ts'
 import { SystemStore } from '../node/system-store.ts'
@@ -79,12 +80,49 @@ test('one that was let in with another folder than the cluster knows is cut off,
   })
 })
 
-test('one that speaks an older version than was ever released is refused, with the versions named', async () => {
+test('one that speaks an older version than the previous release is refused, with the upgrade step', async () => {
   await within(async ({ admission, book }) => {
-    const refusal = { code: 'incompatible-peer', message: expect.stringContaining('version 2') }
-    expect(() => admission.admit({ ...hello('a'), peerVersion: 2 })).toThrow(expect.objectContaining(refusal))
+    const refusal = {
+      code: 'incompatible-peer',
+      message: expect.stringMatching(/version 6.*Upgrade from an older release/),
+    }
+    expect(() => admission.admit({ ...hello('a'), peerVersion: 6 })).toThrow(expect.objectContaining(refusal))
     const { peerVersion: _, ...silent } = hello('a')
     expect(() => admission.admit(silent)).toThrow(expect.objectContaining({ code: 'incompatible-peer' }))
     expect(book.reachable.map(({ id }) => id)).toEqual([1])
+  })
+})
+
+test('a member of an older release does not count towards a quorum until it is upgraded', async () => {
+  let isOld = true
+  const cluster = new GrowingCluster(2, 3, {}, (id, world) =>
+    id === 3 && isOld ? greetingAs(6, world) : world,
+  )
+  await cluster.client(async (world) => {
+    const store = cluster.store(world)
+    cluster.processOf(2).crash()
+    await expect(put(store, 'a', 'without a quorum')).rejects.toMatchObject({ retryable: true })
+    cluster.processOf(2).restart()
+    await sleep(world, 10_000)
+    await put(store, 'a', 'kept')
+    isOld = false
+    cluster.processOf(3).restart()
+    cluster.processOf(2).crash()
+    await sleep(world, 10_000)
+    await put(store, 'b', 'with its vote')
+    expect([await get(store, 'a'), cluster.ends.size]).toEqual(['kept', 0])
+  })
+})
+
+test('a node of an older release cannot join, and leaves its invitation unused', async () => {
+  const cluster = new GrowingCluster(3, 1)
+  await cluster.client(async (world) => {
+    const { id, secret } = decodeJoinToken((await cluster.operate(world, 'member.add'))['token'] as string)
+    const join = { id, secret, storageId: 'new', address: 'node2:7400' }
+    expect(await cluster.refusal(world, 'member.join', { ...join, peerVersion: 6 })).toMatchObject({
+      code: 'incompatible-peer',
+      message: expect.stringContaining('Upgrade from an older release'),
+    })
+    await cluster.operate(world, 'member.join', { ...join, storageId: 'other', peerVersion })
   })
 })

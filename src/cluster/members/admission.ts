@@ -1,3 +1,4 @@
+import { upgradeStep } from '../../core/block/older-processes.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { NodeLocation } from '../../core/contracts/location.ts'
 import { isConsensusProtocol, protocolCapabilities } from '../../protocols/consensus.ts'
@@ -36,7 +37,7 @@ export interface AdmissionOptions {
 export class Admission {
   readonly #options: AdmissionOptions
   readonly #sightings = new Map<NodeId, Sighting>()
-  /** Why members were refused at their last call, where their cluster, origin, protocol or key does not fit. */
+  /** Why members were refused at their last call, where their cluster, release, origin, protocol or key does not fit. */
   readonly #misfits = new Map<NodeId, string>()
   #isChanged = true
 
@@ -57,10 +58,6 @@ export class Admission {
   /** Checks a peer's handshake. Throws `not-member`, which is permanent, or `incompatible-peer`. */
   admit(hello: Hello): void {
     const { from, storageId, address, peerVersion = 1, region, zone } = hello
-    if (peerVersion < peerVersionMin) {
-      const problem = `node ${from} uses peer protocol version ${peerVersion}, but this node needs ${peerVersionMin} or later: upgrade that node`
-      throw new AlthingError('incompatible-peer', problem)
-    }
     this.#assertFits(hello)
     const { self, system, known: folders, book, protocol } = this.#options
     const record = system.get<MemberRecord>(memberKeys.record(from))?.value
@@ -106,13 +103,21 @@ export class Admission {
     const { self, protocol, book, clusterId, origin } = this.#options
     const problem =
       hello.clusterId === clusterId
-        ? (misfitOf(hello, self, protocol) ?? origin.misfitOf(hello))
+        ? (olderRelease(hello.from, hello.peerVersion) ??
+          misfitOf(hello, self, protocol) ??
+          origin.misfitOf(hello))
         : `node ${hello.from} belongs to cluster ${hello.clusterId}, this node to ${clusterId}`
     this.#misfits.delete(hello.from)
     if (problem === undefined) return
     if (book.isMember(hello.from)) this.#misfits.set(hello.from, problem)
     throw new AlthingError('incompatible-peer', problem)
   }
+}
+
+/** Why a node that speaks this version is refused, if it is. */
+export function olderRelease(id: NodeId, peerVersion = 1): string | undefined {
+  if (peerVersion >= peerVersionMin) return undefined
+  return `node ${id} runs a release that is too old: it speaks peer protocol version ${peerVersion}, but this node needs ${peerVersionMin} or later. ${upgradeStep}`
 }
 
 function misfitOf(

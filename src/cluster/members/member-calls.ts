@@ -16,7 +16,7 @@ import { namedProtocol, requireCapability } from '../node/cluster-protocol.ts'
 import type { MemberSight } from '../node/node-status.ts'
 import type { OperatorCall, Plain } from '../operating/operator-calls.ts'
 import type { SystemChange } from '../node/system-store.ts'
-import { removedMember } from './admission.ts'
+import { olderRelease, removedMember } from './admission.ts'
 import { drawSecret, encodeJoinToken, hashOfSecret, isSecret } from './join-token.ts'
 import { type MemberRecord, memberKeys } from './member-record.ts'
 import type { Membership, MembershipOptions } from './membership.ts'
@@ -202,6 +202,8 @@ export class MemberCalls {
         )
       this.#assertFree(address, id)
       const peerVersion = requiredWhole(fields, 'peerVersion')
+      const tooOld = olderRelease(id, peerVersion)
+      if (tooOld !== undefined) throw refusal('incompatible-peer', tooOld)
       const record: MemberRecord = { ...kept, state: 'joined', address, storageId, peerVersion }
       if (!(await system.change([{ key: entry.key, value: record, modRevision: entry.modRevision }])))
         throw contended('members')

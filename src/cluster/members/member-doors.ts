@@ -22,7 +22,6 @@ export interface MemberDoorsOptions {
   own(): readonly DoorAddress[] | undefined
 }
 
-/** A leader of the previous release does not know the call. */
 const againMs = 5_000
 
 /** Where the members have their front doors. Each tells the leader when its own have changed, and group 1 remembers it while the member is down. */

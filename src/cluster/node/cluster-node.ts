@@ -197,15 +197,6 @@ export class ClusterNode {
     return this.#duties?.doors.of(member) ?? []
   }
 
-  /** Throws `incompatible-peer` if any member is older than this peer protocol version, or was never seen. */
-  assertAllSpeak(version: number): void {
-    try {
-      this.#duties?.membership.assertAllSpeak(version)
-    } catch (cause) {
-      throw new AlthingError('incompatible-peer', errorText(cause), { outcome: 'none', cause })
-    }
-  }
-
   /**
    * Throws `unavailable` until this node has confirmed that its data belongs to the cluster, as after a
    * restore.
@@ -437,7 +428,6 @@ export class ClusterNode {
       status: () => this.status(),
       roundTripMsTo: (region) => this.#options.delays?.roundTripMs(this.location.region, region) ?? 0,
       assertServing: () => this.assertServing(),
-      assertAllSpeak: (version) => this.assertAllSpeak(version),
       admitPeer: (hello) => admission.admit(hello),
       catchUp: (done) => host.group.readBarrier(done),
     })

@@ -62,7 +62,7 @@ export function checkProtocol(field: string, name: unknown): ConsensusProtocol |
   throw invalidArgument(field, name, `one of ${consensusProtocols.join(', ')}`)
 }
 
-/** Raft has no name on disks, in tokens and in greetings, so these stay as the release before knows them. */
+/** Raft has no name on disks, in tokens and in greetings. */
 export function namedProtocol<Name extends string>(
   protocol: Name | undefined,
 ): { readonly protocol?: Exclude<Name, 'raft'> } {

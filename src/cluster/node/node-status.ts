@@ -67,9 +67,9 @@ export interface NodeStatus extends OwnGroupStatus, NodeLocation {
   readonly blocked: readonly NodeId[]
   /** The etcd and ZooKeeper endpoints that the node advertises, if any. */
   readonly doors?: readonly DoorStatus[]
-  /** Storage, load and backup status. Absent from nodes of older releases. */
+  /** Storage, load and backup status. */
   readonly operations?: OperationsStatus
-  /** The consensus protocol in use. Absent from nodes of older releases, which run raft. */
+  /** The consensus protocol in use. */
   readonly consensus?: ConsensusStatus
 }
 
@@ -110,7 +110,6 @@ export interface NodeVitals {
   readonly diskSyncP99Ms?: number
   /**
    * The 99th percentile of sync time for small writes, excluding time when the process was not scheduled.
-   * Absent on older nodes.
    */
   readonly diskWaitP99Ms?: number
   /**

@@ -15,7 +15,7 @@ export interface OperationsStatus {
     readonly historyBytes: number
     /** The store's quota, in bytes. */
     readonly quotaBytes: number
-    /** The quota of each shard, in bytes. Absent from older releases, where it equals `quotaBytes`. */
+    /** The quota of each shard, in bytes. If absent, it equals `quotaBytes`. */
     readonly shardQuotaBytes?: number
     /**
      * How full the store is. It is `nearly-full` from 80% of its quota. When `full`, it rejects writes that

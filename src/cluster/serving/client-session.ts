@@ -49,7 +49,6 @@ export interface ClientSessionOptions {
   /** Throws while the node may serve no data. */
   readonly assertServing?: (() => void) | undefined
   /** Throws `incompatible-peer` while a member may not know this version of the messages between nodes. */
-  readonly assertAllSpeak: (version: number) => void
   status(): NodeStatus
   block(peers: readonly number[]): void
   ended(): void

@@ -37,7 +37,6 @@ export interface ClusterServerOptions {
   /** Throws while the node may serve no data. */
   readonly assertServing?: () => void
   /** Throws `incompatible-peer` while a member may not know this version of the messages between nodes. */
-  readonly assertAllSpeak: (version: number) => void
   /** Of group 1. */
   readonly protocol: ConsensusProtocol
   /** Calls back when what this node knows of the groups is as new as the call. */
@@ -250,7 +249,6 @@ export class ClusterServer {
       routes,
       duties,
       assertServing: this.#options.assertServing,
-      assertAllSpeak: this.#options.assertAllSpeak,
       isTooLate: this.#isDraining,
       protocol: route === routes.own ? this.#options.protocol : undefined,
       region: hello.region,

@@ -7,7 +7,7 @@ import type { OwnedRequest } from './session-access.ts'
 import type { GroupCopy } from '../store/group-copy.ts'
 import { type StoreHost, storeOf } from '../store/store-host.ts'
 
-type Options = Pick<ClientSessionOptions, 'access' | 'route' | 'isTooLate' | 'assertAllSpeak'>
+type Options = Pick<ClientSessionOptions, 'access' | 'route' | 'isTooLate'>
 
 /** Decides when and where a request runs: once it is authorized, and here or at the leader. */
 export class RequestDispatcher {
@@ -22,10 +22,6 @@ export class RequestDispatcher {
   /** Rejects a new client's request while the node is draining. Status and admin calls are exempt. */
   assertNotDraining(): void {
     if (this.#options.isTooLate) throw refusal('unavailable', 'this node is being drained: use another')
-  }
-
-  assertAllSpeak(version: number): void {
-    this.#options.assertAllSpeak(version)
   }
 
   follow(id: number, check: () => void, start: StartFeed): void {

@@ -1,11 +1,10 @@
 import type { ValuesAre } from '../../core/contracts/binary.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import type { WatchBatch } from '../../core/contracts/store.ts'
-import { decodeClientCommand, decodeCommand, encodeCommand, skipPeerVersion } from '../../core/model/codec.ts'
+import { decodeClientCommand, decodeCommand, encodeCommand } from '../../core/model/codec.ts'
 import { isReadOnly } from '../../core/model/txn.ts'
 import type { StoreCommand, StoreMutation } from '../../core/model/types.ts'
 import { validateMutation, validateRange, validateRenewals } from '../../core/model/validate.ts'
-import { widePeerVersion } from '../../core/model/wide-txn.ts'
 import {
   decodeRangeRequest,
   encodeLeaseStatuses,
@@ -48,10 +47,6 @@ export class StoreRequests {
     const run = (): void => {
       const host = this.#gate.host
       this.#valuesAre = host.valuesAre
-      // A repeat must get its first reply, whatever this leader knows of the members.
-      if (command.type === 'txn' && command.numberings !== undefined && !host.model.isRepeat(command))
-        this.#gate.assertAllSpeak(widePeerVersion)
-      if (command.type === 'compact' && command.isSkip === true) this.#gate.assertAllSpeak(skipPeerVersion)
       const check = (): void => this.#access.authorizeCommand(command, ref, host.model)
       this.#gate.whenAllowed(request.id, check, () =>
         host.mutate(data, command, (error, reply) => {

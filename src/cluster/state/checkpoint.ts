@@ -3,7 +3,7 @@
 //     record   length of what follows (4 bytes, little endian) | kind (1 byte) | fields
 //     stream   header | added, updated, removed, cleared ... | attached ... | history, pages ... | rest ...
 //
-// The header begins like a snapshot's, with a format that earlier releases refuse. The changes are the layer that is flushed once this file is durable:
+// The header begins like a snapshot's, with a format of its own. The changes are the layer that is flushed once this file is durable:
 // after a crash during that flush, they complete it. `rest` is a snapshot without keys: leases, sessions, and the history after the pages.
 import { asBuffer } from '../../core/base/bytes.ts'
 import { BinaryReader, BinaryWriter } from '../../core/contracts/binary.ts'

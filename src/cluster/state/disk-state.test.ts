@@ -79,7 +79,7 @@ function draw(
   return { type: 'txn', compare: [], then: random.chance(0.08) ? [removal] : puts, else: [] }
 }
 
-test('a folder keeps no file that `jest -u` would delete, also if an earlier release wrote it', () =>
+test('a folder keeps no file that `jest -u` would delete, also if it had such files before', () =>
   simulate(async (world) => {
     for (const snapshotSuffix of ['.snap', '.state'] as const) {
       const store = await openStore(
@@ -130,7 +130,7 @@ describe('a store that outgrows its cache', () => {
           if (mutation.type === 'txn') await store.txn(mutation)
           else if (mutation.type === 'grantLease') await store.grantLease(mutation)
           else if (mutation.type === 'compact' && mutation.isSkip)
-            await store.control?.skipTo?.(mutation.revision, Infinity)
+            await store.control?.skipTo?.(mutation.revision)
           else if (mutation.type === 'compact') await store.compact(mutation.revision)
           else await store.revokeLease(mutation.lease)
           apply(mutation)

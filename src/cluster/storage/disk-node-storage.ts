@@ -1,4 +1,3 @@
-import { markRelease } from './release-mark.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { Disk, World } from '../../core/contracts/world.ts'
 import type { LogPosition, SnapshotMeta } from '../../protocols/raft/types.ts'
@@ -77,7 +76,6 @@ async function openLocked(
   await space.look()
   const log = await WriteAheadLog.open(dependencies, options, space, recovered)
   await folders.tidy(recovered.image)
-  await markRelease(world, directory, kept === undefined)
   const node = new DiskNodeStorage({
     identity,
     created: kept === undefined,

@@ -52,7 +52,7 @@ export interface DiskStorageOptions extends Partial<WalOptions> {
   readonly snapshotBlockBytes?: number
   /**
    * The extension of snapshot files. Use `.state` inside a project, since `jest -u` deletes `.snap` files.
-   * Default: `.snap`, which Althing 0.1 reads.
+   * Default: `.snap`.
    */
   readonly snapshotSuffix?: '.snap' | '.state'
   /** The disk counts as almost full below this many free bytes. Default: the size of four log segments. */

@@ -23,9 +23,6 @@ import type { StoreMutation, StoreReply } from '../../core/model/types.ts'
 import { validateMutation } from '../../core/model/validate.ts'
 import { unwrapReply } from './unwrap-reply.ts'
 
-/** Release 0.3 cannot read a skip, so it is written only for gaps as large as a failover or restore leaves. */
-const minSkip = 500_000_000
-
 /** A base class that turns a store's write methods into commands. Each engine decides how to commit them. */
 export abstract class CommandStore {
   /** @internal */
@@ -33,7 +30,7 @@ export abstract class CommandStore {
 
   /** @internal An engine that does not run the store model must replace `skipTo`. */
   constructor(control?: Store['control']) {
-    this.control = { skipTo: (revision, gap) => this.skipTo(revision, gap), ...control }
+    this.control = { skipTo: (revision) => this.skipTo(revision), ...control }
   }
 
   /** Validates the command, has it applied, and returns the model's reply. */
@@ -79,19 +76,8 @@ export abstract class CommandStore {
   }
 
   /** @internal */
-  protected async skipTo(revision: number, gap: number): Promise<void> {
-    if (gap < minSkip) return
-    const reply = await this.mutate({ type: 'compact', revision, isSkip: true }, {}).catch(
-      (error: unknown) => {
-        // That is how an older node answers a format that it does not know.
-        if (!isAlthingError(error, 'corrupt')) throw error
-        throw refusal(
-          'incompatible-peer',
-          `the target cannot skip revisions: ${error.message}. Upgrade its nodes first`,
-        )
-      },
-    )
-    unwrapReply(reply, 'compact')
+  protected async skipTo(revision: number): Promise<void> {
+    unwrapReply(await this.mutate({ type: 'compact', revision, isSkip: true }, {}), 'compact')
   }
 }
 

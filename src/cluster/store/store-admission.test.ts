@@ -113,7 +113,7 @@ describe('store admission', () => {
 
   test('the number of leases, and of keys on one, is bounded', () => {
     const model = new StoreModel()
-    const admission = new StoreAdmission(model, { leasesMax: 2, keysPerLeaseMax: 3 })
+    const admission = new StoreAdmission(model, { maxLeases: 2, maxKeysPerLease: 3 })
     model.apply(grant)
     expect(admission.refusal(grant, 10)).toBeUndefined()
     model.apply(grant)
@@ -143,9 +143,9 @@ describe('store admission', () => {
     expect(admission.refusal(txn([put('abc', 10)]), 10)).toBeUndefined()
     for (const bounds of [
       { quotaBytes: 5 },
-      { leasesMax: 0 },
-      { leasesMax: 1_000_001 },
-      { keysPerLeaseMax: 1.5 },
+      { maxLeases: 0 },
+      { maxLeases: 1_000_001 },
+      { maxKeysPerLease: 1.5 },
       { request: { valueBytesMax: 2 ** 30 } },
       { request: { keyBytesMax: 0 } },
     ])

@@ -1,6 +1,5 @@
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import type { Operation } from '../../core/contracts/store.ts'
 import type { StoreModel } from '../../core/model/store-model.ts'
 import { leaseBytes } from '../../core/model/store-size.ts'
@@ -24,13 +23,9 @@ export interface StoreBounds {
    */
   readonly quotaBytes: number
   /** The maximum number of leases, up to 1,000,000. Default: 200,000. */
-  readonly maxLeases?: number
-  /** @deprecated Use `maxLeases`. */
-  readonly leasesMax: number
+  readonly maxLeases: number
   /** The maximum number of keys attached to one lease. Default: 10,000. */
-  readonly maxKeysPerLease?: number
-  /** @deprecated Use `maxKeysPerLease`. */
-  readonly keysPerLeaseMax: number
+  readonly maxKeysPerLease: number
   /** Request size limits. They cannot exceed `storeLimits`. */
   readonly request: Partial<RequestLimits>
   /**
@@ -42,8 +37,8 @@ export interface StoreBounds {
 
 export const storeBounds: StoreBounds = {
   quotaBytes: 2 * 1024 ** 3,
-  leasesMax: 200_000,
-  keysPerLeaseMax: 10_000,
+  maxLeases: 200_000,
+  maxKeysPerLease: 10_000,
   request: {},
 }
 
@@ -190,18 +185,18 @@ export class StoreAdmission {
 
   #leaseProblem(command: GrowingCommand): AlthingError | undefined {
     if (command.type === 'grantLease') {
-      const { leasesMax } = this.#bounds
-      if (this.#model.leaseCount < leasesMax) return undefined
+      const { maxLeases } = this.#bounds
+      if (this.#model.leaseCount < maxLeases) return undefined
       return noSpace(
-        `there are ${leasesMax} leases, the most allowed in one store, so no new lease is granted`,
-        { limit: leasesMax },
+        `there are ${maxLeases} leases, the most allowed in one store, so no new lease is granted`,
+        { limit: maxLeases },
       )
     }
     return this.#keysPerLeaseProblem(command.then) ?? this.#keysPerLeaseProblem(command.else)
   }
 
   #keysPerLeaseProblem(operations: readonly Operation[]): AlthingError | undefined {
-    const limit = this.#bounds.keysPerLeaseMax
+    const limit = this.#bounds.maxKeysPerLease
     for (const operation of operations) {
       if (operation.op !== 'put' || typeof operation.lease !== 'number' || operation.lease === 0) continue
       if (this.#model.leaseKeyCount(operation.lease) >= limit)
@@ -225,11 +220,10 @@ function noSpace(message: string, details: Readonly<Record<string, number>>): Al
 
 /** With the defaults. Throws `invalid-argument`. */
 export function checkStoreBounds(given: Partial<StoreBounds>): StoreBounds {
-  const resolved = resolveAliases(given, { maxLeases: 'leasesMax', maxKeysPerLease: 'keysPerLeaseMax' })
-  const bounds = withDefaults(storeBounds, resolved)
+  const bounds = withDefaults(storeBounds, given)
   validateQuota(bounds.quotaBytes)
-  validateBound('leasesMax', bounds.leasesMax, 1_000_000)
-  validateBound('keysPerLeaseMax', bounds.keysPerLeaseMax, 1_000_000)
+  validateBound('maxLeases', bounds.maxLeases, 1_000_000)
+  validateBound('maxKeysPerLease', bounds.maxKeysPerLease, 1_000_000)
   requestLimits(bounds.request)
   return bounds
 }

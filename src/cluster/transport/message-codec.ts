@@ -15,10 +15,10 @@ import { type GroupId, isGroupId } from '../replication/group-id.ts'
  */
 const frameVersion = 2
 
-/** What this node speaks, as its greeting says. From version 4 on a group may hold another model than a store, and run another protocol than raft. From 5 on a log may hold bulk transactions, from 6 on wide ones, and from 7 on skips of revisions. */
+/** The version of the messages and log entries that this node speaks, as its greeting says. */
 export const peerVersion = 7
-/** The oldest that it understands. */
-export const peerVersionMin = 3
+/** The version of the previous release. A node that speaks an older one is refused, so every member can apply every entry. */
+export const peerVersionMin = 7
 
 const packr = new FramePacker()
 

@@ -15,7 +15,7 @@ export interface StorageIdentity {
   /** The member's id, a positive integer. A member that loses its folder must rejoin with a new id. */
   readonly nodeId: NodeId
   /**
-   * A random id that distinguishes this folder from a recreated one. Absent in folders from older releases.
+   * A random id that distinguishes this folder from a recreated one. An existing folder may lack it.
    */
   readonly storageId?: string
 }

@@ -167,7 +167,7 @@ export function vector<T>(item: Jute<T>): Jute<readonly T[]> {
   }
 }
 
-/** A last field that older releases do not send. */
+/** A last field that some ZooKeeper clients do not send. */
 export function trailing<T>(type: Jute<T>): Jute<T | undefined> {
   return {
     read: (reader) => (reader.remaining > 0 ? type.read(reader) : undefined),

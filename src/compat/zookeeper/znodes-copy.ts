@@ -102,7 +102,7 @@ export class TreeCopy {
     const last = this.#lastParent
     if (last?.revision === model.revision && last.path === path) return last.read
     const node = model.get(nodeKey(path))
-    // Of a missing node only a counter can matter, which an earlier release has left behind.
+    // Of a missing node only a counter can matter, which stored data may still hold.
     if (node === undefined && path !== '/' && model.get(counterKey(path)) === undefined) return missing
     const read = this.#counted(path, node, model.keysIn(stateRange(path)))
     if (read.counter !== undefined) this.#lastParent = { path, revision: model.revision, read }

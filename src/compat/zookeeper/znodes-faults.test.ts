@@ -11,12 +11,12 @@ import { overriding, sleep } from '../../core/block/test-bed.test-support.ts'
 import { nodeKey, parentOf } from '../../blocks/tree/tree-path.ts'
 import { Tree } from '../../blocks/tree/tree.ts'
 import type { ClusterNode } from '../../cluster/node/cluster-node.ts'
-import { greetingAs } from '../../cluster/node/growing-cluster.test-support.ts'
 import { Simulation } from '../../testing/world/simulation.ts'
 import type { DoorStore } from '../endpoints/door-store.ts'
 import { errorNumbers, type StepResult } from './records.ts'
 import { openAcl } from './znodes-acl.ts'
 import type { WriteRequest, ZnodeCaller } from './znodes-types.ts'
+import { refusal } from '../../core/contracts/errors.ts'
 import { changesOf, znodeKeys, Znodes } from './znodes.ts'
 import { openClusterNode } from '../../blocks/open-node.ts'
 import { openClusterStore } from '../../blocks/open-stores.ts'
@@ -49,12 +49,12 @@ class Cluster {
   spoiled = 0
   commits = 0
 
-  constructor(seed: number, clients: number, client: (door: Door) => Promise<void>, oldMember = 0) {
+  constructor(seed: number, clients: number, client: (door: Door) => Promise<void>, refusesWide = false) {
     this.simulation = new Simulation({ seed })
     for (const { id, address } of members)
       this.simulation.process(`n${id}`, async (world) => {
         const node = await openClusterNode({
-          world: id === oldMember ? greetingAs(5, world) : world,
+          world,
           id,
           members,
           clusterId: 'test',
@@ -67,7 +67,10 @@ class Cluster {
         }
         const spies: Partial<DoorStore> = {
           txn: (request) => own.txn(request).then(counted),
-          wideTxn: (request, numberings) => own.wideTxn(request, numberings).then(counted),
+          wideTxn: (request, numberings) =>
+            refusesWide
+              ? Promise.reject(refusal('incompatible-peer', 'node 3 was never seen'))
+              : own.wideTxn(request, numberings).then(counted),
         }
         const store = overriding(own, spies) as DoorStore
         const door = { id, world, store, znodes: new Znodes({ world, node, own }, { sweepMs: 300 }) }
@@ -383,21 +386,17 @@ test('a pipeline of multis, refusals and sequential creates is one commit', asyn
   expect([cluster.commits, cluster.spoiled]).toEqual([2, 0])
 })
 
-test('while a member runs the release before, doors write only what it can apply', async () => {
+test('doors write plain transactions while the leader refuses wide ones', async () => {
   const paths: unknown[] = []
   const refusals: unknown[] = []
   const client = async (door: Door): Promise<void> => {
     await sleep(door.world, 3_000)
     const write = async (request: WriteRequest) => (await door.znodes.write(callerAt(door), request)).body
-    // The old member is this release in disguise. If it leads, it takes itself for new.
-    const { group } = (cluster.nodes.get(door.id) as ClusterNode).host
-    if (door.id === 3 && group.isLeaderReady) group.transferLeadership(1)
-    await sleep(door.world, 1_000)
     const large = Array.from({ length: 100 }, (_, i) => create(`/m${i}`))
     refusals.push(((await write({ op: 'multi', body: large })) as readonly StepResult[])[0]?.body)
     for (let i = 0; i < 5; i++) paths.push(await write(create(`/n${door.id}-`, flags.sequential)))
   }
-  const cluster: Cluster = new Cluster(1, 1, client, 3)
+  const cluster = new Cluster(1, 1, client, true)
   await cluster.simulation.runUntil(() => paths.length === 15)
   expect(new Set(paths.map((each) => (each as { path: string }).path.slice(-10))).size).toBe(15)
   expect(refusals).toEqual(Array(3).fill({ error: errorNumbers.badArguments }))

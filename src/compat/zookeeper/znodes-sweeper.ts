@@ -82,7 +82,7 @@ export class TreeSweeper {
     const read = copy.read(path)
     const node = nodeFrom(path, read)
     if (node === undefined || !isSwept(node)) {
-      // An earlier release has deleted a ttl node, and knew nothing of its mark.
+      // Stored data may hold the mark of a deleted ttl node.
       await store.txn({
         compare: [{ target: 'modRevision', key: nodeKey(path), op: '=', value: read.node?.modRevision ?? 0 }],
         then: [{ op: 'delete', key: containerKey(path) }],

@@ -43,18 +43,16 @@ interface Planned extends Omit<Committed, 'revision'> {
 export class TreeWriter {
   readonly #world: World
   readonly #copy: TreeCopy
-  readonly #mayBeWide: () => boolean
 
-  constructor(world: World, copy: TreeCopy, mayBeWide: () => boolean) {
+  constructor(world: World, copy: TreeCopy) {
     this.#world = world
     this.#copy = copy
-    this.#mayBeWide = mayBeWide
   }
 
   /** Resolves when the own copy holds the changes. A refusal never rests on an outdated copy. Rejects with the store's refusal of the first change. */
   async commit(run: Run): Promise<Committed> {
     const untilMs = this.#world.clock.monotonicMs() + retryForMs
-    let isWide = this.#mayBeWide()
+    let isWide = true
     let { length } = run.changes
     for (let isFresh = false; this.#world.clock.monotonicMs() < untilMs; ) {
       const { plan, outcomes, nowMs } = this.#plan(run, length)
@@ -69,6 +67,7 @@ export class TreeWriter {
             return { outcomes: numbered(outcomes, txn, reply), nowMs, revision: reply.revision }
         } catch (error) {
           if (!isAlthingError(error) || error.outcome !== 'none' || error.retryable) throw error
+          // A leader of the previous release refuses a wide transaction until it has seen every member.
           if (isWide && error.code === 'incompatible-peer') isWide = false
           else if (outcomes.length === 1) throw error
           continue

@@ -4,7 +4,7 @@ import type { KeyRange } from '../../core/contracts/store.ts'
 import type { TreeNode } from '../../blocks/tree/tree-node.ts'
 import { childrenRange, isPath, nameOf, nodeKey } from '../../blocks/tree/tree-path.ts'
 import { type StepResult as PlannedStep, TreePlan } from '../../blocks/tree/tree-plan.ts'
-import { type DoorStore, takesWideTxns } from '../endpoints/door-store.ts'
+import type { DoorStore } from '../endpoints/door-store.ts'
 import type { Doorway } from '../endpoints/doorway.ts'
 import { errorNumbers, type ReplyOf, type Step, type StepResult } from './records.ts'
 import { admits, permissionBits, shownAcl } from './znodes-acl.ts'
@@ -52,7 +52,7 @@ export class Znodes implements ZnodeService {
   constructor({ world, node, own }: Place, { sweepMs = 60_000 }: ZnodesOptions = {}) {
     this.#node = node
     this.#copy = new TreeCopy(world, node.host)
-    this.#writer = new TreeWriter(world, this.#copy, () => takesWideTxns(node))
+    this.#writer = new TreeWriter(world, this.#copy)
     this.#sweeper = new TreeSweeper({ world, copy: this.#copy, writer: this.#writer, store: own, sweepMs })
   }
 

@@ -17,7 +17,7 @@ export interface EngineControl extends Pick<Store, 'incarnation'> {
   /** From now on, keeps tokens rising after lost writes. */
   protectTokens?(): void
   /** Skips ahead to a revision, and never back. A call may drop the history, or do only part of the work. */
-  skipTo?(revision: number, gap: number): Promise<unknown>
+  skipTo?(revision: number): Promise<unknown>
   /** The `RunFormat` of workflows, if the engine has tables for them. */
   runFormat?(): Promise<unknown>
   /** Raises the format level of a store that nothing has used yet. */

@@ -4,8 +4,6 @@ import type { World } from './world.ts'
 /** A block's part of `althing upgrade`: it brings the block's data from the level before to `level`. */
 export interface FormatStep {
   readonly level: number
-  /** The first release that knows this level, such as `0.6`. */
-  readonly release: string
   /** The data that it moves, in the plural. */
   readonly items: string
   /** Where the level keeps that data, as in "move 3 workflow runs to tables". */

@@ -15,9 +15,6 @@ export const wideLimits = {
   txnBytesMax: 13 * 1024 * 1024,
 } as const
 
-/** Members can apply a wide transaction from this version of the messages between nodes. */
-export const widePeerVersion = 6
-
 /** The value of a counter's key. `at` is the version of the key that it was made for. Each later version with the same value counts one more. */
 export interface Counter {
   readonly cversion: number

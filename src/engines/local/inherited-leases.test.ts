@@ -36,22 +36,15 @@ test('a stored deadline ends its lease, and a damaged file ends none', () =>
     expect(await listWith(`{"${lease}":1}`)).toEqual([])
   }))
 
-test('with the setting 0.4, every start gives a lease its TTL again', () =>
-  simulate(async ({ world }) => {
-    const older = { ...world, compatibility: '0.4' } as const
-    const lease = await run(older, grant)
-    for (let day = 0; day < 3; day++) {
-      await sleep(world, 3 * ttlMs)
-      expect(await run(older, list)).toEqual([lease])
-    }
-  }))
-
-test('a deadline is void after a run that left the file alone, as those of 0.4 do', () =>
+test('a deadline is void after a run that left the file alone', () =>
   simulate(async ({ world }) => {
     const lease = await run(world, grant)
     await run(world, list)
+    const paths = ['runs/inherited-leases', 'runs/inherited-leases-term']
+    const files = await Promise.all(paths.map(async (path) => [path, await world.disk.read(path)] as const))
+    await run(world, (store) => store.keepLeaseAlive(lease))
+    for (const [path, bytes] of files) await replaceFile(world.disk, path, bytes)
     await sleep(world, 3 * ttlMs)
-    await run({ ...world, compatibility: '0.4' }, (store) => store.keepLeaseAlive(lease))
     expect(await run(world, list)).toEqual([lease])
     await sleep(world, 3 * ttlMs)
     expect(await run(world, list)).toEqual([])

@@ -7,7 +7,7 @@ import type { World } from '../../core/contracts/world.ts'
 /** Later starts take the rest. */
 const maxLeases = 1_000
 
-/** Every start of a folder, by any release, begins a new Raft term. */
+/** Every start of a folder begins a new Raft term. */
 export interface RunTerms {
   readonly previous: number
   readonly current: number
@@ -15,8 +15,8 @@ export interface RunTerms {
 
 /**
  * Each start of a folder restarts its leases. A file keeps their first such deadline, or short runs would never end them.
- * A run that leaves the file alone, as those of 0.4 do, may renew them. So a second file has the Raft term of the
- * last run that kept the first one, and its deadlines count only in the very next run.
+ * A run that did not update the file may have renewed them. So a second file has the Raft term of the
+ * last run that did, and its deadlines count only in the very next run.
  */
 export class InheritedLeases {
   readonly #world: World

@@ -423,7 +423,7 @@ describe('bounds of the local engine', () => {
 
   test('leases with very many keys come in pages, and expire few at a time', async () => {
     await simulate(async (world) => {
-      const store = await openLocalStore({ world, bounds: { keysPerLeaseMax: 1_000_000 } })
+      const store = await openLocalStore({ world, bounds: { maxKeysPerLease: 1_000_000 } })
       const long = 'x'.repeat(3_000)
       for (let n = 1; n <= 4; n++) {
         await store.grantLease({ ttlMs: 5_000 })

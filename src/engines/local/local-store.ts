@@ -49,7 +49,6 @@ import { WatchStream } from '../../cluster/store/watch-stream.ts'
 import type { EngineAdapters, LocalBlobs, LocalLogs } from '../engine-adapters.ts'
 import type { GroupObserver } from '../../cluster/replication/group-shell-options.ts'
 import { sealKey, sealsIn, withSeal } from '../../core/contracts/seals.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 
 /** Options for a store that is embedded in this process. */
 export interface LocalStoreOptions {
@@ -268,7 +267,6 @@ export class LocalStore extends CommandStore implements Store {
 
   /** @internal */
   async inheritLeases(directory: string, previousTerm = 0): Promise<void> {
-    if (keeps(this.#world, 'short-runs')) return
     const terms = { previous: previousTerm, current: this.host.group.status().term }
     this.#inherited = new InheritedLeases(this.#world, directory)
     await this.#inherited

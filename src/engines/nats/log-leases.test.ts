@@ -1,4 +1,4 @@
-import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { type Lab, manyFaults, simulateSeed } from './nats-store.test-support.ts'
 import type { NatsStore } from './nats-store.ts'
 
@@ -110,19 +110,6 @@ describe('the leases of a store on a log', () => {
         await lab.pass(3_600_000)
         const store = await lab.open()
         expect(await store.leases()).toHaveLength(left)
-        await store.close()
-      }
-    })
-  })
-
-  test('outlast every short run with the setting 0.4', async () => {
-    vi.stubEnv('ALTHING_COMPATIBILITY', '0.4')
-    onTestFinished(() => void vi.unstubAllEnvs())
-    await simulateSeed(7, async (lab) => {
-      for (let run = 0; run < 5; run++, await lab.pass(3_600_000)) {
-        const store = await lab.open()
-        if (run === 0) await store.grantLease({ ttlMs: 600_000 })
-        expect(await store.leases()).toHaveLength(1)
         await store.close()
       }
     })

@@ -1,4 +1,3 @@
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { isIpAddress, parseHostPort } from '../../core/contracts/address.ts'
 import { withOutcome, refusal } from '../../core/contracts/errors.ts'
@@ -62,7 +61,7 @@ export async function openNatsLog(world: World, checked: CheckedNatsOptions): Pr
     })
     const client = library.jetstream(connection, options)
     const log = new NatsLog({ world, connection, client, manager, streams, ownsConnection })
-    const syncAlways = checked.syncAlways && (!skipsSync(config) || keeps(world, 'nats-sync'))
+    const syncAlways = checked.syncAlways && !skipsSync(config)
     const capabilities = {
       ...natsCapabilities(log.messageBytesMax, { syncAlways, replicas: config.num_replicas }),
       // The user's word starts the blocks, but with a warning where the stream contradicts it.

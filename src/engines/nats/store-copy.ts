@@ -18,7 +18,6 @@ import { LogReader, type LogReaderObserver } from './log-reader.ts'
 import { type ReplyCallback, SessionCommands } from './session-commands.ts'
 import type { LogMessage, SharedLog } from './shared-log.ts'
 import { type SnapshotBounds, SnapshotKeeper } from './snapshot-keeper.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 
 export interface StoreCopyOptions
   extends Partial<HistoryBounds>,
@@ -157,9 +156,9 @@ export class StoreCopy {
     })
   }
 
-  /** Every release applies this command without a check, so the server must refuse it if a renewal has come first. */
+  /** Every client applies this command without a check, so the server must refuse it if a renewal has come first. */
   #endAbandoned(): Promise<number> | undefined {
-    const leases = keeps(this.#world, 'short-runs') ? [] : this.#leases.abandoned()
+    const leases = this.#leases.abandoned()
     if (leases.length === 0) return undefined
     const items = [{ kind: 'command', data: encodeCommand({ type: 'expireLeases', leases }) }] as const
     return this.#log.appendAfter?.(

@@ -4,7 +4,6 @@ import { decorated } from '../../core/base/decorated.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { loopFailed } from '../../core/contracts/background-failure.ts'
-import { withCompatibility } from '../../core/contracts/compatibility.ts'
 import { type AlthingError, asAlthingError } from '../../core/contracts/errors.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import { pause, settledWithin } from '../../core/contracts/waiting.ts'
@@ -25,7 +24,7 @@ export async function openEventually(
   options: EngineOptions,
   connect: Connect,
 ): Promise<Engine> {
-  const world = withCompatibility(options.world ?? quietWorld('.', { logger: options.logger }), options)
+  const world = options.world ?? quietWorld('.', { logger: options.logger })
   const timeoutMs = checkTimeout({ timeoutMs: timeoutMsOf(options) })
   const first = connect(world)
   const early: { engine?: Engine; error?: AlthingError } = {}
@@ -44,8 +43,8 @@ export async function openEventually(
 }
 
 /** An engine whose calls wait for ever, and which logs nothing. */
-export function silentEngine(options: Pick<EngineOptions, 'compatibility'>): Engine {
-  const world = withCompatibility(quietWorld('.', { logger: { log() {} } }), options)
+export function silentEngine(): Engine {
+  const world = quietWorld('.', { logger: { log() {} } })
   const never = { opened: createDeferred<Store>(), closing: sharedAbortController(), timeoutMs: 2 ** 30 }
   const slot = { whyDown: { error: undefined } }
   const store = standInStore({ scheme: 'postgresql', source: '//none', world, ...never, slot, checks: [] })

@@ -116,10 +116,10 @@ export class HomeStores {
   }
 
   async #connect({ url, ...login }: HomePlace): Promise<Engine> {
-    const { world, timeout, compatibility, logger } = this.#settings
+    const { world, timeout, logger } = this.#settings
     const hasOwnWorld =
       world?.isSimulated !== true && (url.startsWith('file:') || (login.secret ?? login.tls) !== undefined)
-    const options = { ...login, world: hasOwnWorld ? undefined : world, timeout, compatibility, logger }
+    const options = { ...login, world: hasOwnWorld ? undefined : world, timeout, logger }
     return await engineKindOf(url).open(url, options, this.#adapters())
   }
 }

@@ -3,7 +3,7 @@ import { isAbsolute, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { applicationLogger, type ApplicationLogger } from '../../world/application-logger.ts'
 import { withFakeableTime } from '../../world/fakeable-time.ts'
-import { withCompatibility } from '../../core/contracts/compatibility.ts'
+import type { RetiredSetting } from '../../core/contracts/retired-setting.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { lateModule } from '../../core/base/late-module.ts'
@@ -12,7 +12,7 @@ import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { type AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
 import { warnOnce } from '../../core/contracts/known-options.ts'
 import type { Store } from '../../core/contracts/store.ts'
-import type { Compatibility, World } from '../../core/contracts/world.ts'
+import type { World } from '../../core/contracts/world.ts'
 import type { LocalStoreOptions } from '../local/local-store.ts'
 import { expandHome } from '../../world/home-folder.ts'
 import { NodeLogger } from '../../world/logger.ts'
@@ -29,7 +29,7 @@ import { breaksSeal, readSeals, sealedError } from '../../core/contracts/seals.t
 import { thawedTimers } from '../../core/serverless/thawed-timers.ts'
 
 /** Options for connecting to the engine that a URL selects. */
-export interface EngineOptions extends ClientSecurity {
+export interface EngineOptions extends ClientSecurity, RetiredSetting {
   /**
    * The clock, network and disk to run on, real or simulated. A custom world has its own TLS settings, so
    * with `althing://` do not also set `secret` or `tls`. Default: this machine.
@@ -40,11 +40,6 @@ export interface EngineOptions extends ClientSecurity {
    * the field `err`. Default: warnings and errors go to stderr as JSON lines.
    */
   readonly logger?: ApplicationLogger
-  /**
-   * The release that the program was written for. A new program sets `'0.7'`, which selects the safest defaults.
-   * docs/operations/upgrades.md lists the differences. Default: `ALTHING_COMPATIBILITY`, or else `'0.4'`.
-   */
-  readonly compatibility?: Compatibility
   /**
    * For `althing://` URLs, the expected cluster id. Nodes of other clusters are rejected. Default: any
    * cluster is accepted.
@@ -57,7 +52,7 @@ export interface EngineOptions extends ClientSecurity {
   readonly region?: string
   /**
    * Whether `open` fails if the store is down. If false, calls wait or fail as in an outage until it answers.
-   * Engines other than `althing://` need `compatibility: '0.6'`. Default: true.
+   * Default: true.
    */
   readonly awaitStore?: boolean
   /**
@@ -165,8 +160,7 @@ export function isKafkaUrl(url: string): boolean {
 /** The world of a client of an outside server. */
 export function serverWorld(options: EngineOptions & Pick<World, 'isServerless'>): World {
   const { world = quietWorld('.', { logger: options.logger }), isServerless } = options
-  if (isServerless !== true) return withCompatibility(world, options)
-  return withCompatibility({ ...world, isServerless, timers: thawedTimers(world) }, options)
+  return isServerless === true ? { ...world, isServerless, timers: thawedTimers(world) } : world
 }
 
 function outside(
@@ -243,13 +237,13 @@ async function openLocal(url: string, options: EngineOptions, adapters: EngineAd
   const place = localPlaceOf(url, options)
   const cacheBytes = options.cacheBytes === undefined ? undefined : checkCacheBytes(options.cacheBytes)
   const { startLocalStore } = await lateModule(() => import('../local/local-store.ts'))
-  const world = withCompatibility(place.world, options)
+  const { world } = place
   const share = async (store: Store) =>
     await (await import('../local/share-store.ts')).shareStore(store, world, folderOf(url))
   // Another world's disk need not be a folder of this machine.
   const isShared = url !== 'memory:' && options.world === undefined
   return {
-    store: await startLocalStore({ ...place, world, cacheBytes }, adapters, isShared ? share : undefined),
+    store: await startLocalStore({ ...place, cacheBytes }, adapters, isShared ? share : undefined),
     world,
   }
 }
@@ -260,7 +254,7 @@ export async function openCluster(
   adapters: EngineAdapters,
 ): Promise<Engine> {
   const { endpoints, group, shards, region = options.region } = parseClusterUrl(url)
-  const world = withCompatibility(worldOf(options), options)
+  const world = worldOf(options)
   const credentials = credentialsOf(options)
   const cluster = {
     endpoints,

@@ -69,10 +69,7 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
   readonly openLog?: () => Promise<Log>
   readonly openBlobs?: () => Promise<Blobs>
   readonly openJobs?: () => Promise<JobStore>
-  // Release 0.4 declared these three on the store.
   readonly incarnation = this.control?.incarnation?.bind(this.control)
-  readonly serverRuns = this.control?.serverRuns?.bind(this.control)
-  readonly protectTokens = this.control?.protectTokens?.bind(this.control)
   readonly plainKeys?: Store['plainKeys']
   readonly broadcast: ServerBroadcast<Call, Answer>
   readonly #calls: Calls<Call, Answer>

@@ -22,7 +22,7 @@ const groupSize = 256
 const untoldMax = 3
 /** How long a reading waits for the server to learn of new ranges. */
 const followMs = 100
-/** Every write of an older client prompts a reading. After so many in a row that found nothing, each is followed by a rest of some times its own length. */
+/** Each notice on the common channel prompts a reading. After so many in a row that found nothing, each is followed by a rest of some times its own length. */
 const idle = { readings: 8, restFactor: 10, restMsMax: 20 }
 /** If so many more readings each skip several revisions, notifications only cost wake-ups. The feed then reads after each longest rest, without them. */
 const flood = { readings: 4, revisions: 2 }

@@ -1,13 +1,7 @@
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { Logger } from '../../core/contracts/world.ts'
 import { type PostgresClient, types } from './library.ts'
-import {
-  beginCreation,
-  levelVersionBase,
-  type MigrationSeries,
-  releaseMark,
-  transactionsOf,
-} from './migration-sql.ts'
+import { beginCreation, levelVersionBase, type MigrationSeries, transactionsOf } from './migration-sql.ts'
 import { storeSchema } from './migrations.ts'
 import type { CheckedOptions } from './options.ts'
 import type { Place } from './place.ts'
@@ -31,7 +25,7 @@ type Options = Pick<CheckedOptions, 'place' | 'mayMigrate' | 'migration'> & { re
 
 /**
  * Applies the due migrations. Any number of processes may do so at once. Rejects with `incompatible-peer` if the tables
- * are of a later release, or are missing and may not be created.
+ * are of a newer Althing, or are missing and may not be created.
  */
 export async function migrate(
   client: PostgresClient,
@@ -152,25 +146,6 @@ async function update(
 
 const holds = async (client: PostgresClient, condition: string): Promise<boolean> =>
   (await run(client, `select ${condition} as holds`))[0]?.holds === true
-
-export function earlierSchemaQuery({ schema }: Pick<Place, 'schema'>): string {
-  const table = `${schema}.migrations`
-  return `select pg_has_role(relowner, 'usage') as owned from pg_class
-where oid = to_regclass('${table}') and obj_description(oid, 'pg_class') is null and to_regclass('${schema}.job_migrations') is null`
-}
-
-/** Whether 0.1 may have been the last release to use the schema. True only once, if this role may change the schema. */
-export async function adoptEarlierSchema(
-  client: PostgresClient,
-  { schema }: Place,
-  mayMigrate: boolean,
-): Promise<boolean> {
-  const table = `${schema}.migrations`
-  const [found] = await run(client, earlierSchemaQuery({ schema }))
-  // Without the mark, the next open only warns again.
-  if (mayMigrate && found?.owned === true) await run(client, releaseMark(table)).catch(() => {})
-  return found !== undefined
-}
 
 export function tableQuery(place: Place, table: string): string {
   return `select ${hasSharedSyncs(place.schema)} as marks, count(*) as columns, count(*) filter (

@@ -12,7 +12,7 @@ export const levelVersionBase = 1_000
 export interface Migration {
   readonly name: string
   readonly sql: string
-  /** A SQL condition. Older releases refuse versions that they do not know, so only migrations without one are recorded. */
+  /** A SQL condition. A client refuses a version that it does not know, so only migrations without one are recorded. */
   readonly isApplied?: string
   /** Running clients must not see it without the next migration. */
   readonly commitsWithNext?: true
@@ -71,7 +71,7 @@ export function transactionsOf(
 ): string[] {
   const transactions: string[] = []
   const isNew = isDue[0] === true
-  let text = isNew ? releaseMark(table) : ''
+  let text = ''
   let lacksFunctions = false
   for (const [i, migration] of migrations.entries()) {
     const { name, sql, isApplied, installsFunctions, commitsWithNext } = migration
@@ -95,8 +95,8 @@ const replacing = (sql: string): string =>
   sql.replaceAll(/\bcreate (?=function|procedure)/g, 'create or replace ')
 
 /**
- * Patterns for the functions that came after 0.3. Running clients reach them through older ones, so every role may call them.
- * The older ones follow the database's default privileges.
+ * Patterns for the functions that an update adds. Running clients reach them through existing ones, so every role may call them.
+ * The others follow the database's default privileges.
  */
 const publicFunctions =
   `%flush% %late% announce% apply_txn refusal_of_branch watch_spans forget_marks changed_keys sweep_due

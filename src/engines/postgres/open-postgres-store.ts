@@ -1,4 +1,3 @@
-import { keeps, warnOfEarlierRelease } from '../../core/contracts/compatibility.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { JobStore } from '../../core/contracts/job-store.ts'
@@ -14,7 +13,7 @@ import { untilReady } from '../until-ready.ts'
 import { checkAlteredSchema } from './altered-schema.ts'
 import { outliveBrokenConnections, noConnection } from './kept-connections.ts'
 import { type PostgresClient, type PostgresPool, type Row, types } from './library.ts'
-import { adoptEarlierSchema, migrate } from './migrate.ts'
+import { migrate } from './migrate.ts'
 import type { MigrationSeries } from './migration-sql.ts'
 import { storeSchema } from './migrations.ts'
 import { checkGrants } from './missing-grants.ts'
@@ -33,7 +32,7 @@ import { postgresRenewal } from './renewal-thread.ts'
 import { asynchronousStandby, capabilitiesOf, replicationQuery, settingsQuery } from './server-settings.ts'
 import { warnOfSettings } from './setting-warnings.ts'
 import { SharedPoll } from './shared-poll.ts'
-import { isDirect, unseenRestores } from './timeline.ts'
+import { isDirect } from './timeline.ts'
 import { PostgresNotices } from './postgres-notices.ts'
 import { type SchemaFeatures, schemaFeatures, unsharedSyncs } from './schema-features.ts'
 import type { EngineControl } from '../../core/contracts/engine-control.ts'
@@ -80,10 +79,8 @@ export async function connectPostgres(
   adapters: EngineAdapters,
   migration?: ExplicitMigration,
 ): Promise<PostgresStore> {
-  const store = await pastPooler(world, options, (checked) =>
-    openOn(world, { ...checked, migration }, adapters),
-  )
-  warnOfSettings(world.logger, options, !keeps(world, 'connection-budget'))
+  const store = await pastPooler(options, (checked) => openOn(world, { ...checked, migration }, adapters))
+  warnOfSettings(world.logger, options)
   return store
 }
 
@@ -111,9 +108,10 @@ async function openOn(
   const setUp = settingUp(world, checked, connection)
   try {
     const { capabilities, host, isPooled, prefetched, ...functions } = await onPrimary(setUp)
-    warnOfServer(world, capabilities, connection)
+    if (!capabilities.linearizable)
+      world.logger.log('warn', asynchronousStandby.message, { advice: asynchronousStandby.advice })
     const calls = new Calls(world, connection, timeoutMs)
-    const sharesPoll = isPooled && functions.sharesSyncs === true && !keeps(world, 'pooler-polls')
+    const sharesPoll = isPooled && functions.sharesSyncs === true
     const poll = sharesPoll ? new SharedPoll(calls, place.schema) : undefined
     const commands = new PostgresCommands(calls, place, connection.timeline, { ...functions, poll })
     if (world.isServerless !== true) await sweepFirst(calls, commands)
@@ -242,17 +240,6 @@ function preparing(
     }))
 }
 
-function warnOfServer(
-  { logger }: World,
-  found: Store['capabilities'],
-  { timeline }: PostgresConnection,
-): void {
-  if (!found.linearizable)
-    logger.log('warn', asynchronousStandby.message, { advice: asynchronousStandby.advice })
-  if (timeline.hidden !== null)
-    logger.log('warn', unseenRestores.message, { error: timeline.hidden, advice: unseenRestores.advice })
-}
-
 /** A short-lived process must not find a dead holder's lock; a serverless one sweeps at its first call. After a restart, the first sweep only extends leases. */
 function sweepFirst(calls: Calls<never, unknown>, commands: PostgresCommands): Promise<void> {
   const sweep = () => commands.endLeases(calls.attempt())
@@ -268,8 +255,6 @@ async function prepareSchema(
 ): Promise<SchemaFeatures> {
   await checkAlteredSchema(client, place, mayMigrate)
   await migrate(client, storeSchema, { place, mayMigrate, migration, logger: world.logger })
-  if (await adoptEarlierSchema(client, place, mayMigrate))
-    warnOfEarlierRelease(world, 'this schema was created by Althing 0.2 or earlier')
   const features = await schemaFeatures(client, place)
   if (features.sharesSyncs === true) await checkGrants(client, place)
   else world.logger.log('warn', unsharedSyncs.message, { advice: unsharedSyncs.advice })
@@ -278,15 +263,14 @@ async function prepareSchema(
 
 /** Where a pooler before the server refuses connections that bring settings: again without them. */
 async function pastPooler<T>(
-  world: World,
   options: PostgresStoreOptions,
   open: (checked: CheckedOptions) => Promise<T>,
 ): Promise<T> {
   try {
-    return await open(checkOptions(options, world))
+    return await open(checkOptions(options))
   } catch (error) {
     if (options.pool !== undefined || !isOfPooler(error)) throw error
-    return await open(checkOptions(options, world, true))
+    return await open(checkOptions(options, true))
   }
 }
 
@@ -314,7 +298,7 @@ type Work<T> = (client: PostgresClient, settings: Row, place: Place) => Promise<
 
 /** Works on one connection to the primary, without opening the store. */
 export function withPrimary<T>(world: World, options: PostgresStoreOptions, work: Work<T>): Promise<T> {
-  return pastPooler(world, options, async (checked) => {
+  return pastPooler(options, async (checked) => {
     const { pool, release } = await poolOf(world, checked)
     const attempt = (): Promise<T> =>
       withClient(world, pool, checked, async (client, settings, place) =>

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest'
 import { checkOptions } from './options.ts'
 
-test.each(['maxConnections', 'connectionsMax'])('%s sets the size of the pool', (name) => {
-  expect(checkOptions({ config: {}, [name]: 9 }).source).toMatchObject({ config: { max: 9 } })
-  expect(() => checkOptions({ config: {}, [name]: 2 })).toThrow(`${name} is 2`)
+test('maxConnections sets the size of the pool, and leaves one connection for renewals', () => {
+  expect(checkOptions({ config: {} }).source).toMatchObject({ config: { max: 3 } })
+  expect(checkOptions({ config: {}, maxConnections: 9 }).source).toMatchObject({ config: { max: 8 } })
+  expect(() => checkOptions({ config: {}, maxConnections: 2 })).toThrow('maxConnections is 2')
 })

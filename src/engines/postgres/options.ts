@@ -1,9 +1,6 @@
 import { withoutCredentials } from '../../core/base/url-text.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
-import type { World } from '../../core/contracts/world.ts'
 import { checkPollingOptions, type CheckedPollingOptions, type PollingOptions } from '../polling/options.ts'
 import type { PostgresConfig, PostgresPool } from './library.ts'
 import type { PostgresSource } from './open-pool.ts'
@@ -32,11 +29,9 @@ export interface PostgresStoreOptions extends PollingOptions {
    * Whether to create or upgrade the tables on opening. If false, run `migratePostgres` first. Default: true.
    */
   readonly migrate?: boolean
-  /** @deprecated Use `maxConnections`. */
-  readonly connectionsMax?: number
   /**
-   * The most connections to use, from 3 to 100. Ignored with `pool`. With `compatibility: '0.5'`, lease renewals count too,
-   * and the URL can set it. Default: 6, or 4 with `compatibility: '0.5'`.
+   * The most connections to use, from 3 to 100. Lease renewals count too. The URL can also set it.
+   * Ignored with `pool`. Default: 4.
    */
   readonly maxConnections?: number
   /**
@@ -58,45 +53,30 @@ export interface CheckedOptions extends CheckedPollingOptions {
   /** Set if the caller is `migratePostgres`. */
   readonly migration?: ExplicitMigration | undefined
   readonly usesNames: boolean
-  /** A pool that the user has supplied or sized is used as it is. */
-  readonly queuesBursts: boolean
-  /** The pool is one smaller than `maxConnections`, and renewals have that connection. */
+  /** The store owns the pool. It is one smaller than `maxConnections`, and renewals have that connection. */
   readonly hasBudget: boolean
-  readonly sharesPool: boolean
 }
 
 const connectionsMin = 3
+const defaultConnections = 4
 
 /** Throws `invalid-argument`. `isPooled`: a pooler is before the server, which takes no settings with a connection, and gives each statement another session. */
-export function checkOptions(
-  options: PostgresStoreOptions,
-  world: Pick<World, 'compatibility'> = {},
-  isPooled = false,
-): CheckedOptions {
+export function checkOptions(options: PostgresStoreOptions, isPooled = false): CheckedOptions {
   const given = [options.url, options.config, options.pool].filter((each) => each !== undefined)
   if (given.length !== 1)
     throw invalidArgument('options', Object.keys(options), "one of 'url', 'config' and 'pool'")
   const url = options.url === undefined ? undefined : partsOf(options.url)
   const polling = checkPollingOptions(options)
-  const hasBudget = !keeps(world, 'connection-budget') && options.pool === undefined
-  const inUrl = hasBudget ? url?.maxConnections : undefined
-  const named = resolveAliases(options, { maxConnections: 'connectionsMax' })
-  const connectionsMax = named.connectionsMax ?? inUrl ?? (hasBudget ? 4 : 6)
-  const field = options.connectionsMax === undefined ? 'maxConnections' : 'connectionsMax'
-  if (options.pool === undefined) wholeNumber(field, connectionsMax, connectionsMin, 100)
-  const max = hasBudget ? connectionsMax - 1 : connectionsMax
+  const hasBudget = options.pool === undefined
+  const maxConnections = options.maxConnections ?? url?.maxConnections ?? defaultConnections
+  if (hasBudget) wholeNumber('maxConnections', maxConnections, connectionsMin, 100)
   return {
     ...polling,
     place: placeOf(options.schema ?? url?.schema ?? defaultSchema),
-    source: sourceOf(options, url?.connectionStrings, { ...polling, max, isPooled }),
+    source: sourceOf(options, url?.connectionStrings, { ...polling, max: maxConnections - 1, isPooled }),
     hasBudget,
-    sharesPool: !keeps(world, 'connection-budget') && options.pool !== undefined,
     mayMigrate: options.migrate ?? true,
     usesNames: (options.prepare ?? true) && !isPooled,
-    queuesBursts:
-      !hasBudget &&
-      (options.pool ?? options.maxConnections ?? options.connectionsMax ?? options.config?.['max']) ===
-        undefined,
   }
 }
 

@@ -6,8 +6,7 @@ import { defaultSchema } from './place.ts'
 import { unsharedSyncs } from './schema-features.ts'
 import { asynchronousStandby, mayLoseCommits } from './server-settings.ts'
 import { hasFunction } from './sql/catalog.ts'
-import { currentTimeline, tracksRuns } from './sql/timeline.ts'
-import { isDirect, unseenRestores } from './timeline.ts'
+import { isDirect } from './timeline.ts'
 
 const factsQuery = (schema: string): string => `select pg_backend_pid() as pid,
   ${hasFunction(schema, 'keep_alive')} and not ${hasCurrentFunctions(schema, 'keep_alive')} as "hasOlderFunctions",
@@ -29,9 +28,7 @@ const factsQuery = (schema: string): string => `select pg_backend_pid() as pid,
 export const plugin: CheckServer = (url, world) =>
   withPrimary(world, { url }, async (client, settings, { name, schema }) => {
     const { rows } = await client.query({ text: factsQuery(schema), values: [schema], types })
-    const { refused: hidden } = await unlessRefused(client, `select ${currentTimeline}`)
-    const { tracks } = await unlessRefused(client, `select ${tracksRuns(schema)} as tracks`)
-    const facts: Row = { ...settings, ...rows[0], hidden, tracks }
+    const facts: Row = { ...settings, ...rows[0] }
     const checks = [replication(facts), ...risks(facts, client, schema), ...otherStores(facts, name)]
     return facts.creates === true ? [...checks, noStoreYet] : checks
   })
@@ -75,22 +72,15 @@ function* risks(facts: Row, client: PostgresClient, schema: string): Generator<S
     }
   if (facts.outdated === true) yield { severity: 'warning', ...unsharedSyncs, isAdvisory: true }
   else if (facts.hasOlderFunctions === true)
-    yield warning(
-      'the schema has the functions of an older release',
-      'run `migratePostgres` as the owner of the schema',
-      { isAdvisory: true },
-    )
+    yield warning('the schema has outdated functions', 'run `migratePostgres` as the owner of the schema', {
+      isAdvisory: true,
+    })
   if (facts.syncs !== true)
     yield warning('a PostgreSQL crash can lose commits', 'set fsync and full_page_writes to on', {
       isCause: true,
     })
   if (facts.vacuums !== true)
     yield warning('autovacuum is off, so dead rows are never cleaned up', 'set autovacuum to on')
-  if (facts.tracks !== true && (facts.hidden ?? facts.storage) !== null)
-    yield warning(
-      `${unseenRestores.message} (${String(facts.hidden ?? facts.storage)})`,
-      unseenRestores.advice,
-    )
   if (!isDirect(client, facts.pid))
     yield warning(
       'connections pass through a pooler: with transaction pooling, LISTEN does not work, so watches fall back to polling and the bus cannot subscribe',

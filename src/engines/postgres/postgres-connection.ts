@@ -4,7 +4,6 @@ import { uninstrumented } from '../../core/contracts/tracing.ts'
 import type { Attempt } from '../polling/calls.ts'
 import type { ListenerEvents, ServerConnection, Topic } from '../polling/server.ts'
 import { AbandonedStatements } from './abandoned-statements.ts'
-import { BurstQueue } from './burst-queue.ts'
 import { KeptConnections, noConnection } from './kept-connections.ts'
 import { type PostgresClient, type PostgresPool, type Row, types } from './library.ts'
 import { ListeningConnection } from './listening-connection.ts'
@@ -33,12 +32,8 @@ export interface PostgresConnectionOptions {
   readonly place: Place
   /** Statements are prepared, until a pooler turns out not to know them. */
   readonly usesNames: boolean
-  /** See `BurstQueue`. */
-  readonly queuesBursts?: boolean
-  /** The pool is small, so the listening connection runs statements while the others are in use. */
+  /** The pool is the store's own, and small. */
   readonly hasBudget?: boolean
-  /** It does so too while the application's transactions fill the pool, since they may be waiting for the store. */
-  readonly sharesPool?: boolean
   /** Ends the pool, where it is the store's own. */
   readonly release?: () => Promise<void>
 }
@@ -63,7 +58,6 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
   readonly #options: PostgresConnectionOptions
   readonly #kept: KeptConnections
   readonly #abandoned: AbandonedStatements
-  readonly #bursts: BurstQueue | undefined
   #usesNames: boolean
   #listening: ListeningConnection | undefined
   #broadcasts: ListeningConnection | undefined
@@ -78,7 +72,6 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
     this.#abandoned = new AbandonedStatements(options.world, options.pool, (client) =>
       this.#kept.give(client, new Error('its statement was abandoned')),
     )
-    this.#bursts = options.queuesBursts === true ? new BurstQueue(options.world) : undefined
     this.#usesNames = options.usesNames
   }
 
@@ -87,11 +80,11 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
     return !this.timeline.isPooled || this.#listening?.hasOwnSession === true
   }
 
+  /** The listening connection then runs statements. Those who hold the others may be waiting for the store. */
   get isFull(): boolean {
     const { totalCount = 0, idleCount = 0, waitingCount = 0, options } = this.#options.pool
     const inUse = totalCount - idleCount - this.#kept.idleCount + waitingCount
-    const { hasBudget, sharesPool } = this.#options
-    return (hasBudget === true || sharesPool === true) && inUse >= (options?.max ?? Infinity)
+    return inUse >= (options?.max ?? Infinity)
   }
 
   /** Takes a connection, and prefers a warm one to a new one. The caller releases it. */
@@ -118,9 +111,7 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
           : noConnection(this.#options.pool, limitMs),
       )
     })
-    const turn = this.#bursts?.enter(limitMs)
     try {
-      if (turn !== undefined) await turn
       return await this.#runOn(
         await this.#kept.take(this.connect, attempt.series),
         compose,
@@ -129,7 +120,6 @@ export class PostgresConnection implements ServerConnection<Statement, readonly 
       )
     } finally {
       timer.cancel()
-      this.#bursts?.leave()
     }
   }
 

@@ -10,7 +10,7 @@ import type { Place } from './place.ts'
 import type { PostgresConnection, Statement } from './postgres-connection.ts'
 import { addressed, maxBoundBytes, spanTtlMs } from './sql/watched-spans.ts'
 
-/** The client's side of `sql/watched-spans.ts`. It also listens on the common channel, which older clients' writes use. */
+/** The client's side of `sql/watched-spans.ts`. It also listens on the common channel, which writes without flush marks use. */
 export class PostgresNotices implements ChangeNotices {
   readonly #calls: Calls<Statement, readonly Row[]>
   readonly #connection: PostgresConnection

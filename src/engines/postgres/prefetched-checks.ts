@@ -4,7 +4,7 @@ import { formatLevelKey } from '../../core/contracts/format-level.ts'
 import { alterationsQuery } from './altered-schema.ts'
 import { decorated } from '../../core/base/decorated.ts'
 import { type PostgresClient, type Row, types } from './library.ts'
-import { earlierSchemaQuery, planQuery, tableQuery } from './migrate.ts'
+import { planQuery, tableQuery } from './migrate.ts'
 import { storeSchema } from './migrations.ts'
 import { grantsQuery } from './missing-grants.ts'
 import type { Place } from './place.ts'
@@ -27,7 +27,6 @@ export async function prefetchChecks(client: PostgresClient, place: Place): Prom
     alterationsQuery(place),
     tableQuery(place, storeSchema.table),
     planQuery(place, storeSchema, true),
-    earlierSchemaQuery(place),
     featuresQuery(place),
     grantsQuery(place),
   ]

@@ -19,22 +19,18 @@ export interface RenewalEngine {
   readonly place: Place
   readonly timeoutMs: number
   readonly usesNames: boolean
-  readonly hasBudget: boolean
 }
-
-/** Renewals that are due together go out together: more than one at a time is for those that hang. */
-const connectionsMax = 3
 
 async function connectLeaseStore(
   world: World,
   engine: RenewalEngine,
   closing?: AbortSignal,
 ): Promise<LeaseCalls> {
-  const { source, place, timeoutMs, usesNames, hasBudget } = engine
+  const { source, place, timeoutMs, usesNames } = engine
   Object.assign((await loadPostgresLibrary()).defaults, engine.defaults)
   const pool = await openPool({
     ...source,
-    config: { ...source.config, max: hasBudget ? 1 : connectionsMax },
+    config: { ...source.config, max: 1 },
   })
   outliveBrokenConnections(pool, () => {})
   const connection = new PostgresConnection({ world, pool, place, usesNames, release: () => pool.end() })
@@ -51,11 +47,11 @@ export const { renewLeases, renewalEntry } = renewalThread(import.meta.url, conn
 /** Lets the thread connect exactly as the application does. If no thread can, the event loop gets its share of the budget. */
 export async function postgresRenewal(
   world: World,
-  { source, place, timeoutMs, usesNames, hasBudget }: CheckedOptions,
+  { source, place, timeoutMs, usesNames }: CheckedOptions,
   closing: AbortSignal,
 ): Promise<{ readonly renewal?: RenewalSource; readonly leases?: LeaseCalls }> {
   if ('pool' in source) return {}
-  const engine = { source, place, timeoutMs, usesNames, hasBudget, defaults: {} }
+  const engine = { source, place, timeoutMs, usesNames, defaults: {} }
   const { defaults } = await loadPostgresLibrary()
   const names = ['host', 'port', 'database', 'user', 'password', 'ssl', 'sslnegotiation', 'options']
   const thread = renewalOf(renewalEntry, {
@@ -63,6 +59,6 @@ export async function postgresRenewal(
     source: { ...engine.source, config: withHiddenFields(engine.source.config) },
     defaults: withHiddenFields(Object.fromEntries(names.map((name) => [name, defaults[name]]))),
   } satisfies RenewalEngine)
-  if (thread.renewal !== undefined || !hasBudget) return thread
+  if (thread.renewal !== undefined) return thread
   return { leases: await connectLeaseStore(world, engine, closing) }
 }

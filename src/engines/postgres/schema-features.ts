@@ -2,7 +2,7 @@ import { diverged } from '../../core/block/pairing.ts'
 import { type PostgresClient, types } from './library.ts'
 import type { Place } from './place.ts'
 import { canCall } from './sql/catalog.ts'
-import { isMixed } from './sql/older-dump.ts'
+import { isMixed } from './migrations/older-dump.ts'
 import { plainTxnFunction } from './sql/plain-txn.ts'
 
 /** The optional functions that the store's schema has, and that this role may use. Only the schema's owner installs them. */

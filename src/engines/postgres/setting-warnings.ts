@@ -19,12 +19,11 @@ const replacements: ReadonlyMap<string, string> = new Map([
   ['sslidentity', 'sslcert and sslkey'],
   ['channel_binding', 'config.enableChannelBinding'],
   ['maxConnections', "the pool's max"],
-  ['connectionsMax', "the pool's max"],
 ])
 
 /** Applications reuse a URL that was written for another client, such as Prisma. Logs no value but the schema: they may be secret. */
-export function warnOfSettings(logger: Logger, options: PostgresStoreOptions, hasBudget = false): void {
-  const { url, config, pool, schema, connectionsMax, maxConnections } = options
+export function warnOfSettings(logger: Logger, options: PostgresStoreOptions): void {
+  const { url, config, pool, schema, maxConnections } = options
   const parameters = parametersOf(url ?? config?.['connectionString'])
   warnOfIgnoredSchema(logger, options)
   if (url !== undefined && schema === undefined && parameters.get('schema') === 'public')
@@ -36,9 +35,8 @@ export function warnOfSettings(logger: Logger, options: PostgresStoreOptions, ha
       },
     )
   parameters.delete('schema')
-  if (hasBudget && url !== undefined) parameters.delete('maxConnections')
+  if (url !== undefined) parameters.delete('maxConnections')
   const unused = [...parameters.keys()].filter((name) => !honoured.has(name))
-  if (pool !== undefined && connectionsMax !== undefined) unused.push('connectionsMax')
   if (pool !== undefined && maxConnections !== undefined) unused.push('maxConnections')
   if (unused.length === 0) return
   const hinted = unused.map((name) =>

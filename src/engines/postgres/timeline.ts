@@ -1,4 +1,3 @@
-import { keeps } from '../../core/contracts/compatibility.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { backendMarker } from './inspect-backends.ts'
 import { type PostgresClient, processIdOf, type QueryConfig, type Row, types } from './library.ts'
@@ -14,12 +13,6 @@ const replaced =
 const instanceOf = ({ schema }: Place): string =>
   `concat((date_part('epoch', pg_postmaster_start_time()) * 1000)::bigint, '/', ${tableOid(schema)})`
 
-export const unseenRestores = {
-  message:
-    'this PostgreSQL does not reveal every failover or restore, so fencing tokens can repeat after one',
-  advice: "open the store with compatibility: '0.7', which makes tokens skip ahead at each restart",
-}
-
 /** A pooler makes up the process id that it gives its clients. */
 export function isDirect(client: PostgresClient, serverPid: unknown): boolean {
   return processIdOf(client) === serverPid
@@ -34,11 +27,8 @@ export function isDirect(client: PostgresClient, serverPid: unknown): boolean {
 export class Timeline {
   /** The start times of the latest servers. */
   runs: readonly string[] = []
-  /** The error of a check that the server refuses, unless tokens rise without it. */
-  hidden: string | null = null
   readonly #world: World
   readonly #place: Place
-  readonly #tracksRuns: boolean
   /** Empty where the server does not reveal it. */
   #timeline = ''
   #server = ''
@@ -50,7 +40,6 @@ export class Timeline {
   constructor(world: World, place: Place) {
     this.#world = world
     this.#place = place
-    this.#tracksRuns = !keeps(world, 'postgres-restarts')
   }
 
   get isDue(): boolean {
@@ -76,17 +65,14 @@ export class Timeline {
    * again. This is one transaction, which completes even if the caller gives up.
    */
   async adopt(client: PostgresClient): Promise<void> {
-    const text = `set local statement_timeout = 0; ${adoptTimeline(this.#place.schema, this.#seen, this.#tracksRuns)};
-select coalesce(current_setting('althing.timeline', true), '') as timeline, ${instanceOf(this.#place)} as instance, pg_backend_pid() as pid,
-  nullif(current_setting('althing.hidden', true), '') as hidden`
+    const text = `set local statement_timeout = 0; ${adoptTimeline(this.#place.schema, this.#seen)};
+select coalesce(current_setting('althing.timeline', true), '') as timeline, ${instanceOf(this.#place)} as instance, pg_backend_pid() as pid`
     const results = (await client.query({ text, types })) as unknown as [unknown, unknown, { rows: [Row] }]
-    const { timeline, instance, pid, hidden } = results[2].rows[0] as {
+    const { timeline, instance, pid } = results[2].rows[0] as {
       timeline: string
       instance: string
       pid: number
-      hidden: string | null
     }
-    this.hidden = this.#tracksRuns ? null : hidden
     if (this.#timeline !== '' && timeline !== '' && timeline !== this.#timeline)
       this.#world.logger.log(
         'warn',

@@ -1,5 +1,4 @@
 import { createHash } from 'node:crypto'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { untilReady } from '../until-ready.ts'
 import type { FoundServer } from './find-server.ts'
@@ -19,8 +18,8 @@ const presenceScript = `if redis.acl_check_cmd and not (redis.acl_check_cmd('PUB
 return redis.call('HEXISTS', KEYS[1], 'id') == 1 and 'present' or 'absent'`
 
 /**
- * Chooses the store for a client that may have ioredis's `keyPrefix`. The prefix names a new store. Releases up to 0.2
- * ignored it, so an existing default store stays in use, with a warning.
+ * Chooses the store for a client that may have ioredis's `keyPrefix`. The prefix names a new store. If only the
+ * default store exists, the client's data may be there, so it stays in use, with a warning.
  */
 export async function choosePlace(
   world: World,
@@ -43,12 +42,8 @@ export async function choosePlace(
       : ignoring("Althing's own prefix option is set")
   const [ofOwn, ofDefault] = await presenceOf(world, options, server, [own, place])
   if (ofOwn === 'forbidden') return ignoring(`this client may not use the store '${own.name}'`)
-  // Release 0.3 created this store whatever the compatibility setting said.
   if (ofOwn === 'present') return own
-  if (ofDefault === 'present') return ignoring(`the store '${place.name}' already exists`)
-  return ofDefault === 'absent' && keeps(world, 'redis-key-prefix')
-    ? ignoring('of the compatibility setting')
-    : own
+  return ofDefault === 'present' ? ignoring(`the store '${place.name}' already exists`) : own
 }
 
 /** The store that the client's `keyPrefix` names, whether or not it is used. */

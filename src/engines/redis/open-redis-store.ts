@@ -1,6 +1,5 @@
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { decorated } from '../../core/base/decorated.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import type { EngineControl } from '../../core/contracts/engine-control.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { JobStore } from '../../core/contracts/job-store.ts'
@@ -48,12 +47,10 @@ export async function connectRedis(
   const { factory, settings, clusterError } = server
   const spread = settings.mode === 'cluster' && clusterError === undefined ? clusterPartitions : 1
   const founding = {
-    partitions: (plainKeys ?? !keeps(world, 'plain-keys')) ? spread : 0,
+    partitions: plainKeys === false ? 0 : spread,
     isGuarded: evictedKeys(settings) === 'all',
   }
-  const mayBeginAnew =
-    !capabilitiesOf(settings, server).fencing ||
-    (settings.service === 'MemoryDB' && keeps(world, 'emptied-memorydb'))
+  const mayBeginAnew = !capabilitiesOf(settings, server).fencing
   const connection = new RedisConnection({
     world,
     factory,

@@ -62,7 +62,7 @@ export async function unregister(connection: { link(): Promise<Link> }, store: s
 }
 
 /**
- * For `doctor`. Clients of 0.3 do not register, so this also scans about a million keys of one server. `isRegistered`
+ * For `doctor`. A store need not be registered, so this also scans about a million keys of one server. `isRegistered`
  * is true if a client reaches `own` through its `keyPrefix`.
  */
 export async function findOtherStores(

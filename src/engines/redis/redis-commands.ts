@@ -30,7 +30,6 @@ import type { Place } from './place.ts'
 import { RangeReader } from './range-reader.ts'
 import type { ScriptCall } from './redis-connection.ts'
 import { type Script, scripts } from './script.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 
 const leasesPerSweep = 500
 const purgedPerStep = 1_000
@@ -81,8 +80,8 @@ export class RedisCommands implements ServerCommands<ScriptCall, unknown, Encode
   readonly #changes: ChangesReader
   readonly #ranges: RangeReader
   readonly #inspect: () => Promise<void>
-  /** Empty until the first sweep. With an epoch that never comes, every sweep extends a lease anew. */
-  #firstLeaseEpoch: string
+  /** Empty until the first sweep. */
+  #firstLeaseEpoch = ''
   /** A write was refused, and the history has not been purged since. */
   isFull = false
 
@@ -95,7 +94,6 @@ export class RedisCommands implements ServerCommands<ScriptCall, unknown, Encode
     connection = { seenRevision: 0 },
   }: RedisCommandsOptions) {
     this.#connection = connection
-    this.#firstLeaseEpoch = keeps(calls.world, 'short-runs') ? '-1' : ''
     this.#reserveShare = reserveShare
     this.#keepBytes = String(keepBytes)
     this.writes = writeBatches(place, calls.world.random, this.#keepBytes)

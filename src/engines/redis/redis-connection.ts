@@ -1,4 +1,3 @@
-import { warnOfEarlierRelease } from '../../core/contracts/compatibility.ts'
 import { backoffMs } from '../../core/base/backoff.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
@@ -173,7 +172,6 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
     const { partitions: wanted, isGuarded } = this.#founding
     const reply = await link.run(scripts.found, keys, [candidate, wanted, converts, isGuarded].map(String))
     const [identity, layout, epoch, revision, partitions] = reply as [Buffer, number, Buffer, number, number]
-    if ((reply as unknown[])[5] === 1) warnOfEarlierRelease(world, 'this store was created by Althing 0.1')
     // A store that is lost later comes back in the form that its clients use.
     if (this.#identity === '') this.#founding = { partitions, isGuarded }
     this.#identity = identity.toString()

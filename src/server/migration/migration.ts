@@ -491,7 +491,7 @@ export class Migration {
     let revision = await this.#newestRevision(to)
     while (revision <= past && signal?.aborted !== true) {
       if (past - revision > minSkip)
-        await patiently(world, signal, async () => await to.control?.skipTo?.(past, past - revision))
+        await patiently(world, signal, async () => await to.control?.skipTo?.(past))
       const count = Math.min(raisingAtOnce, past - revision + 1)
       const put: Operation = { op: 'put', key: raiseKey, value: new Uint8Array(0) }
       revision = Math.max(...(await Promise.all(Array.from({ length: count }, () => ask([put])))))

@@ -10,7 +10,7 @@ test("a cluster skips to the source's revision, and a member that was down follo
   const cluster = new GrowingCluster(2, 3)
   await cluster.client(async (world) => {
     const [from, to] = [await openLocalStore({ world }), cluster.store(world)]
-    await from.control?.skipTo?.(gap, gap)
+    await from.control?.skipTo?.(gap)
     await put(from, 'kept', 'yes')
     const migrate = async () => await (await Migration.begin({ from, to, world })).cutOver()
     cluster.processOf(3).crash()
@@ -22,13 +22,13 @@ test("a cluster skips to the source's revision, and a member that was down follo
   })
 })
 
-test('a skip never goes back, and is not written for a gap that writes can close', () =>
+test('a skip never goes back', () =>
   simulate(async ({ world }) => {
     const store = await openLocalStore({ world })
     const { model } = store.host
-    const skip = (revision: number) => store.control?.skipTo?.(revision, revision)
+    const skip = (revision: number) => store.control?.skipTo?.(revision)
     await skip(10_000_000)
-    expect(model.revision).toBe(1)
+    expect(model.revision).toBe(10_000_000)
     await skip(gap)
     await put(store, 'a', '1')
     for (const revision of [gap / 2, gap + 1]) await skip(revision)

@@ -2,6 +2,7 @@
 import { declared } from '../../blocks/declared.ts'
 import { shownVersion } from '../../core/base/version.ts'
 import { readKeys } from '../../core/block/key-operations.ts'
+import { isTooOld, upgradeStep } from '../../core/block/older-processes.ts'
 import { asAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { formatLevelIn, formatLevelKey } from '../../core/contracts/format-level.ts'
 import type { FormatChange, FormatStep } from '../../core/contracts/format-step.ts'
@@ -58,10 +59,10 @@ const maxNamed = 20
 const olderWorker = 'a worker of an older release has just run. Try again'
 
 /**
- * Raises a store to the newest format level, and moves its data while it is in use. Older releases cannot use the store
- * afterwards. An interrupted upgrade continues when it is called again.
+ * Raises a store to the newest format level, and moves its data while it is in use.
+ * An interrupted upgrade continues when it is called again.
  *
- * It rejects with `incompatible-peer`, and changes nothing, while hosts or workers of an older release run, or if new
+ * It rejects with `incompatible-peer`, and changes nothing, while hosts or workers older than the previous release run, or if new
  * tables would stop a logical subscriber. It rejects with `corrupt` if it has moved all but some damaged items.
  *
  * @example
@@ -110,16 +111,15 @@ export async function dueSteps(parts: Pick<UpgradeOptions, 'store' | 'world'>) {
 }
 
 async function obstaclesOf(store: Store, raises: readonly DueStep[]): Promise<string[]> {
-  const newest = raises.at(-1)?.step
-  if (newest === undefined) return []
+  if (raises.length === 0) return []
   const obstacles: string[] = []
   const older = (await workerVersions(store))
-    .filter(({ version }) => (version ?? '').localeCompare(newest.release, 'en', { numeric: true }) < 0)
+    .filter(({ version }) => isTooOld(version))
     .map(({ name, version }) => `${name} (${shownVersion(version)})`)
   const more = older.length > maxNamed ? `; and ${older.length - maxNamed} more` : ''
   if (older.length > 0)
     obstacles.push(
-      `hosts or workers of a release before ${newest.release} are running: ${older.slice(0, maxNamed).join('; ')}${more}. Upgrade or stop them`,
+      `hosts or workers of an older release are running: ${older.slice(0, maxNamed).join('; ')}${more}. ${upgradeStep}`,
     )
   for (const { change } of raises) {
     const obstacle = await change.obstacle()

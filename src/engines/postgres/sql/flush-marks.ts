@@ -77,7 +77,7 @@ export const flushMarks = (schema: string): string => `
 ${viewFunctions(schema)}`
 
 /**
- * Keeps SQL that knows no marks correct, such as that of 0.3. All of it goes through `meta` or `leases`, which become views.
+ * Keeps SQL that knows no marks correct. All of it goes through `meta` or `leases`, which become views.
  * A transaction that sees unflushed changes there, or makes changes, sets a mark with its own commit.
  */
 export const flushingViews = (schema: string): string => `
@@ -115,7 +115,7 @@ export const viewFunctions = (schema: string): string => `
   create or replace function mark_at_commit() returns trigger language plpgsql ${asOwner} as $$
   begin
     ${ownTablesOnly}
-    -- See older-dump.ts. A function of its own would keep a restore of a 0.4 dump from dropping the schema.
+    -- See older-dump.ts. A function of its own would keep the restore of such a dump from dropping the schema.
     if tg_when = 'INSTEAD OF' then
       perform from unnest('{insert,update}'::text[]) privilege
       where not has_table_privilege(coalesce(nullif(current_setting('role'), 'none'), session_user), 'store_leases', privilege);

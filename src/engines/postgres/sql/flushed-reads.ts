@@ -99,7 +99,7 @@ const flushedPage = (schema: string, end: string, order: string): string => `
     if v_is_empty then key := null; value := null; return next; end if;
   end $$;`
 
-/** The parts of `flushed_read_txn`. Nothing calls `flushed_range_reply` now, but restoring a dump of 0.4 expects to drop it. */
+/** The parts of `flushed_read_txn`. Nothing calls `flushed_range_reply` now, but `pg_restore --clean` of an existing dump expects to drop it. */
 function flushedTxn(schema: string): string {
   const at = `(select ${schema}.flushed_revision())`
   const changed = `

@@ -79,5 +79,4 @@ begin${compares(schema)}
   return jsonb_build_object('revision', case when v_changed then v_next else p_meta.revision end,
     'succeeded', v_held, 'replies', to_jsonb(v_replies));
 end $$;
--- Without a comment, 0.3 and 0.4 would install their own version.
 comment on function apply_txn is 'Plain writes are inline';`

@@ -47,8 +47,8 @@ do $do$ begin ${tables.map(guard).join('')} end $do$;`
 export const logRows = 'table (low bigint, high bigint, time_ms bigint, data bytea, next_offset bigint)'
 
 /**
- * A sealed log refuses an offset outside it. A group of 0.3 would reset that offset, although it now counts in the new log.
- * 0.4 finds the check by its SQL comment when it lifts a seal.
+ * A sealed log refuses an offset outside it. A group would reset that offset, although it now counts in the new log.
+ * An SQL comment marks the check, so that it can be found when the seal is lifted.
  */
 export function logRead(refusal?: string): string {
   const isOutside =

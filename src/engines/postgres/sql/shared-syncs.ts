@@ -96,7 +96,7 @@ function lateProcedures(schema: string): string {
 }
 
 /**
- * Every client sweeps several times a second. So `sweep_leases` learns that a client of 0.3 or older runs, and `late_sweep`
+ * Every client sweeps several times a second. So `sweep_leases` learns that a client without flush marks runs, and `late_sweep`
  * sets the mark for a writer that died: `p_seen` is the newest revision at the client's previous sweep.
  */
 export const lateSweeps = (schema: string, channel: string): string => `

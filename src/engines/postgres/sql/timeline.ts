@@ -21,7 +21,7 @@ const compareOrigin = (schema: string): string => `
       'system', v_system, 'major', current_setting('server_version_num')::int / 10000));
     v_is_moved := (((v_known.reply->'origin') || v_origin) @> (v_known.reply->'origin')) is false;
     v_is_copy := v_is_moved and (v_origin->'table' <> v_known.reply#>'{origin,table}' or v_origin->'major' = v_known.reply#>'{origin,major}');
-    -- 0.3 recorded no origin. It created the table of migrations first, but a dump creates tables by name.
+    -- Without a recorded origin, the order tells: a store creates its table of migrations first, but a dump creates tables by name.
     if v_known.reply->'origin' is null then v_is_copy := '${schema}.keys'::regclass::oid < '${schema}.migrations'::regclass::oid; end if;
     -- A role that cannot see some of the ids keeps them.
     if not v_is_moved then v_origin := coalesce(v_known.reply->'origin', '{}') || v_origin; end if;`
@@ -29,18 +29,15 @@ const compareOrigin = (schema: string): string => `
 export const incarnationQuery = (schema: string): string =>
   `select reply->>'copy' as copy, reply ?| '{copy,lostBefore}' as "mayHaveLostWrites" from ${schema}.sessions where client = ${ownClient}`
 
-/** Hosts refuse in many ways. The client reports `althing.hidden`. */
-const unlessHidden = `exception when insufficient_privilege or feature_not_supported or undefined_function or object_not_in_prerequisite_state or internal_error then
-    perform set_config('althing.hidden', sqlerrm, true);`
+/** Hosts refuse in many ways. Tokens still rise, because they skip ahead at each restart. */
+const unlessHidden = `exception when insufficient_privilege or feature_not_supported or undefined_function or object_not_in_prerequisite_state or internal_error then null;`
 
 export const currentTimeline = 'left(pg_walfile_name(pg_current_wal_lsn()), 8)'
 
 /** A standby has each commit before it is acknowledged. Commands overrule `synchronous_commit = off`. */
 const isSynchronous = `(current_setting('synchronous_standby_names') <> '' and current_setting('synchronous_commit') <> 'local')`
 
-/** Whether the store takes each restart for a possible restore. See `docs/decisions/0160-a-restart-may-be-a-restore.md`. */
-export const tracksRuns = (schema: string): string =>
-  `exists (select from ${schema}.sessions where client = ${ownClient} and reply ? 'run')`
+/** The store takes each restart for a possible restore. See `docs/decisions/0160-a-restart-may-be-a-restore.md`. */
 const serverStart = `to_jsonb((date_part('epoch', pg_postmaster_start_time()) * 1000)::bigint)`
 
 /** Watches that are not past this revision may have seen lost writes. */
@@ -55,7 +52,7 @@ export const lossQuery = (schema: string): string =>
  * Moves the store to the server's timeline, or into a copy of its tables, once for all clients. Counters always skip ahead. Writes count as lost unless replication was synchronous,
  * and also if the server lacks the revision that this client has `seen`. Sets `althing.timeline` for the transaction, if the server reveals it.
  */
-export const adoptTimeline = (schema: string, seen: number, startsTracking: boolean): string => `do $$
+export const adoptTimeline = (schema: string, seen: number): string => `do $$
 declare
   v_timeline bigint := 0;
   v_known ${schema}.sessions;
@@ -97,7 +94,7 @@ begin
   v_ceiling := (v_known.reply#>'{run,revision}')::bigint + (${maxRate} * date_part('epoch', clock_timestamp() - (v_known.reply#>>'{run,at}')::timestamptz))::bigint;
   ${skipAhead(schema, seen)}
   if v_is_lost then ${disownLeases(schema)} end if;
-  if coalesce(v_meta.revision + v_step >= v_ceiling, ${startsTracking}) then
+  if coalesce(v_meta.revision + v_step >= v_ceiling, true) then
     update ${schema}.sessions set reply = reply || jsonb_build_object('run',
       jsonb_build_object('start', ${serverStart}, 'revision', v_meta.revision + v_step, 'at', clock_timestamp())) where client = ${ownClient};
   end if;

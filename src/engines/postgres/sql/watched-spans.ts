@@ -8,7 +8,7 @@ export const maxBoundBytes = 256
 /** The payload of the notices that only clients without a channel of their own need. */
 export const addressed = 'addressed'
 
-/** A SQL condition: a client relies on the store's common channel, as those of 0.3 do. */
+/** A SQL condition: a client relies on the store's common channel, because it opened the schema before it had flush marks. */
 export const hasCommonListener = (schema: string, channel: string, marginMs = 0): string =>
   `exists (select from ${schema}.watched_spans where channel = '${channel}' and until > now() + interval '${marginMs} milliseconds')`
 

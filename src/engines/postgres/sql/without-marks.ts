@@ -42,8 +42,8 @@ export const usingMarks =
     String.raw({ raw: texts }, ...values.map((value) => (typeof value === 'function' ? value(marks) : value)))
 
 /**
- * A block's first functions in a store of 0.3 or older that cannot be updated yet. Like those of 0.3, they stay correct
- * when the store gets flush marks. They have no version, so the owner's next client then replaces them.
+ * A block's first functions in a store that cannot get flush marks yet. They stay correct
+ * when it does. They have no version, so the owner's next client then replaces them.
  */
 export const functionsWithoutMarks = (
   schema: string,

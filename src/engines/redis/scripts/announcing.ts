@@ -7,7 +7,7 @@ export const maxDepth = 8
  * Tells watchers of the keys in `changedKeys`. Each key, and each folder above it, has the channel `COMMON:NAME`.
  *
  * Clients that subscribe to those also subscribe to `COMMON+`. If the common channel has further subscribers, such as
- * clients of 0.3, the notice goes there instead. So does that of a very large change.
+ * users that may not subscribe to those, the notice goes there instead. So does that of a very large change.
  */
 export const announcing = String.raw`
 local changedKeys = {}

@@ -2,7 +2,7 @@ import { layoutVersion } from '../place.ts'
 
 /**
  * Makes the store where there is none, and finds out whether this user of the server may do all that the scripts do: a script that is stopped in its middle is not undone. KEYS[12]: to try it on.
- * ARGV: identity for a new store, partitions of plain keys, whether to convert an existing store, whether to guard it. -> { identity, layout, epoch, revision, partitions, 1 if 0.1 made it }
+ * ARGV: identity for a new store, partitions of plain keys, whether to convert an existing store, whether to guard it. -> { identity, layout, epoch, revision, partitions }
  */
 export const foundMain = String.raw`
 local TRIED = KEYS[12]
@@ -69,7 +69,7 @@ if meta[1] and (not meta[6] or isWhole()) then
   epoch, revision, leaseEpoch, nextLease = meta[3], tonumber(meta[4]), tonumber(meta[8]), tonumber(meta[9])
   -- A client that began in the last run's epoch would take its own first writes for lost ones.
   if meta[7] ~= run and tonumber(meta[2]) == layout then refresh() end
-  return { meta[1], tonumber(meta[2]), epoch, revision, partitions, meta[5] and 0 or 1 }
+  return { meta[1], tonumber(meta[2]), epoch, revision, partitions }
 end
 if guards or meta[6] then call('DEL', unpack(KEYS, 1, 10)) end
 guard()

@@ -9,7 +9,7 @@ local function saveHistory()
   if skips.gaps[1] then call('HSET', META, 'skips', cmsgpack.pack(skips)) else call('HDEL', META, 'skips') end
 end
 
--- An older client may have purged beyond the last skip, and has left what precedes it.
+-- A stored purged may lie beyond the last skip, while the entries before the skip remain.
 local function clearedUpTo()
   return skips and skips.cleared < skips.floor and skips.cleared or purged
 end
@@ -257,7 +257,7 @@ refresh()
 local known, info = call('HGET', META, 'tokenRun'), serverInfo('persistence', 'replication')
 local isUnsafe = take() == 'true' or string.find(info, 'aof_enabled:0') or string.find(info, 'second_repl_offset:%d')
 local highest = math.max(revision, takeNumber())
--- Data of 0.3 has no mark, but its epoch tells whether it came to this server in the last ten minutes.
+-- Data may have no mark. Its epoch then tells whether it came to this server in the last ten minutes.
 local isMoved = known ~= run and (known or call('LLEN', EPOCHS) > 1 and now / 1000 - string.match(epoch, ':(%d+)') < 600)
 -- After a loss that was noticed late, a revision may already name two different changes.
 local isLost = known == 'lost' or highest > revision

@@ -95,7 +95,7 @@ for i, request in ipairs(cjson.decode(ARGV[1])) do
   local stored = call('GET', KEYS[i]) or '0'
   local fullAt, each = tonumber(stored), every / calls
   if fullAt == state then fullAt = fullAt - floor(unused * each) end
-  -- The suffix .0 tells an overdraft from a clock that was set back. Earlier releases read the same number.
+  -- The suffix .0 tells an overdraft from a clock that was set back.
   local debt = min(string.sub(stored, -2) == '.0' and 2 * every or every, math.max(0, fullAt - now))
   local taken = min(wanted, math.max(0, floor((every - debt) / each + 1e-6)))
   -- Mode 1 is 'all', and 2 is 'force'.

@@ -14,7 +14,7 @@ import { serverInfo } from './server-info.ts'
  *     EPOCHS   list    under which name the history went on from which revision
  *     MARKS    zset    which revision was the newest when: for compaction by age
  *
- * Scripts of 0.4 and earlier cannot walk across skipped revisions. So `compacted` and `purged` in META never precede the last skip, and the field `skips` has the
+ * `compacted` and `purged` in META never precede the last skip, and the field `skips` has the
  * true values: { gaps = { { from, to }, ... }, floor = the last gap's end, compacted, purged, cleared = how far LOG is deleted }.
  *
  * A version is never changed once it is written, so what is read in several steps at one revision is read at one moment. Numbers are packed as doubles, which hold every

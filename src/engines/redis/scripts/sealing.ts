@@ -2,7 +2,7 @@
 export const sealedIdentity = 'sealed: '
 
 /**
- * Earlier releases know no seal, so it breaks what their scripts check: the store's identity, and the types of two keys.
+ * A seal breaks what every script checks anyway: the store's identity, and the types of two keys.
  * KEYS: the store's, then the topics and where they are kept while sealed. ARGV: part, note or ''.
  */
 export const sealMain = String.raw`

@@ -5,12 +5,12 @@
 //              "p" id     a page of keys, or a part of the directory of pages
 //              "head"     format | flushes | next id | last key | ids of the directory | ids to delete
 import { crc32 } from 'node:zlib'
-import { asBuffer, type ByteString } from '../../core/base/bytes.ts'
-import { BinaryReader, readList, readNumbers } from '../../core/contracts/binary.ts'
-import type { KeyValue } from '../../core/contracts/store.ts'
-import type { EngineView, StorageEngine } from '../../core/contracts/world.ts'
-import { readHead } from './key-directory.ts'
-import { checked, checksumBytes, lostVersion, readerOf } from './key-records.ts'
+import { asBuffer, type ByteString } from '../../../core/base/bytes.ts'
+import { BinaryReader, readList, readNumbers } from '../../../core/contracts/binary.ts'
+import type { KeyValue } from '../../../core/contracts/store.ts'
+import type { EngineView, StorageEngine } from '../../../core/contracts/world.ts'
+import { readHead } from '../key-directory.ts'
+import { checked, checksumBytes, lostVersion, readerOf } from '../key-records.ts'
 
 export interface FirstFormat {
   readonly flushes: number

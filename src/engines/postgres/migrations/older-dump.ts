@@ -1,6 +1,6 @@
 // `pg_restore --clean` of a dump up to 0.3 cannot drop the tables that newer functions depend on, and adds its rows to theirs.
 import type { Migration } from '../migration-sql.ts'
-import { hasFunction, hasRelation } from './catalog.ts'
+import { hasFunction, hasRelation } from '../sql/catalog.ts'
 
 export const isMixed = (schema: string): string =>
   `(${hasFunction(schema, 'keep_alive', `prosrc !~ 'store_leases'`)} and ${hasRelation(schema, 'store_leases')})`
