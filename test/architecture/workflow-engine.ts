@@ -12,6 +12,7 @@ const builtOnIt = /^src\/blocks\/transactions\//
 /** A folder of the block may import those before it, even where it takes only types. */
 const folders = [
   'model',
+  'migrations',
   'storage',
   'sql',
   'commits',

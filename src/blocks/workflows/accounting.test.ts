@@ -73,9 +73,7 @@ test.each([
       await expect(pay.run(null, { id: '1' })).rejects.toMatchObject({ cause: { code: 'timeout' } })
       await sleep(app.world, 10_000)
       expect([log, (await pay.status('1')).unresolved]).toEqual([order, unresolved])
-      expect((await service.search({ state: 'unresolved' })).transactions).toHaveLength(
-        unresolved?.length ?? 0,
-      )
+      expect((await service.search({ state: 'unresolved' })).runs).toHaveLength(unresolved?.length ?? 0)
     }),
 )
 
@@ -152,7 +150,7 @@ test('a large store is searched by its index, which catches up with workers that
       await saga.step('ship', () => Promise.reject(reject('no')))
     })
     const parked = async () =>
-      (await service.search({ state: 'parked', name: 'order' })).transactions.map(({ id }) => id)
+      (await service.search({ state: 'parked', name: 'order' })).runs.map(({ id }) => id)
     const park = async (id: string) => {
       await order.start(null, { id })
       await eventually(world, async () => expect((await order.status(id)).parked).toBeDefined())
@@ -178,7 +176,7 @@ test('a large store is searched by its index, which catches up with workers that
     await Promise.all([order.skip('a'), order.terminate('c')])
     expect(await parked()).toEqual(['d'])
     expect((await store.range(prefixRange(`${keys.index}parked/`))).count).toBe(1)
-    expect((await service.search({ state: 'terminated' })).transactions).toMatchObject([{ id: 'c' }])
+    expect((await service.search({ state: 'terminated' })).runs).toMatchObject([{ id: 'c' }])
   }))
 
 test.each([true, false])('a workflow whose past sleep version 0.2 refused goes on (caught: %s)', (isCaught) =>

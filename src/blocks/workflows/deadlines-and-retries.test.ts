@@ -103,7 +103,7 @@ test.each(['completed', 'aborted'])(
           state,
           unresolved: [{ name: 'paid', reason: 'unread-signal' }],
         })
-        expect((await workflows.search({ state: 'unresolved' })).transactions).toHaveLength(1)
+        expect((await workflows.search({ state: 'unresolved' })).runs).toHaveLength(1)
       },
       { crashes: true },
     ),

@@ -2,26 +2,22 @@
 import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { type App, eventually, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
-import type { Compatibility } from '../../core/contracts/world.ts'
 import { replayWorkflow } from '../../testing/workflows/index.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'
 
-function serviceOf(app: App, compatibility: Compatibility = '0.7', lines: string[] = []) {
+function serviceOf(app: App, lines: string[] = []) {
   const log = (level: string, message: string) =>
     void (['warn', 'error'].includes(level) && lines.push(`${level}: ${message}`))
-  return new TransactionService({ ...app, world: { ...app.world, logger: { log }, compatibility } })
+  return new TransactionService({ ...app, world: { ...app.world, logger: { log } } })
 }
 
 const replace = true
 const settle = ({ world }: App) => sleep(world, 3_000)
 
-test.each([
-  ['0.7', ['charge 1', 'charge 2', 'tax 2', 'charge 3', 'tax 3']],
-  ['0.6', ['charge 1', 'charge 2', 'charge 3']],
-] as const)('a guard in a loop of a run under %s', (compatibility, expected) =>
+test('a guard in a loop turns true in the next round', () =>
   simulate(async (app) => {
-    const [service, done] = [serviceOf(app, compatibility), [] as string[]]
+    const [service, done] = [serviceOf(app), [] as string[]]
     const release = (hasTax: boolean) => async (workflow: WorkflowContext) => {
       for (let month = 1; ; month++) {
         await workflow.step('charge', () => void done.push(`charge ${month}`))
@@ -34,10 +30,12 @@ test.each([
     await settle(app)
     const plans = service.open('plan', release(true), { replace })
     for (const _ of [2, 3]) await plans.signal('ada', 'due').then(() => settle(app))
-    expect([done, (await plans.status('ada')).runState]).toEqual([expected, 'running'])
+    expect([done, (await plans.status('ada')).runState]).toEqual([
+      ['charge 1', 'charge 2', 'tax 2', 'charge 3', 'tax 3'],
+      'running',
+    ])
     return { history: await plans.history('ada'), body: release(true) }
-  }).then(({ history, body }) => replayWorkflow(body, JSON.parse(JSON.stringify(history)))),
-)
+  }).then(({ history, body }) => replayWorkflow(body, JSON.parse(JSON.stringify(history)))))
 
 describe('a stored input', () => {
   const subscription =
@@ -85,23 +83,15 @@ describe('a stored input', () => {
     }))
 
   test.each([
-    ['converts its type', '0.7', z.object({ cents: z.string().transform(Number) }), '500'],
-    ['converts it under 0.6', '0.6', z.object({ cents: z.string().transform(Number) }), '500'],
-    ['scales it', '0.7', z.object({ cents: z.number().transform((euros) => euros * 100) }), 5],
-    [
-      'is asynchronous',
-      '0.7',
-      z.object({ cents: z.string().transform(async (text) => Number(text)) }),
-      '500',
-    ],
-  ] as const)('stays as it is if the schema %s', (_, compatibility, schema, cents) =>
+    ['converts its type', z.object({ cents: z.string().transform(Number) }), '500'],
+    ['scales it', z.object({ cents: z.number().transform((euros) => euros * 100) }), 5],
+    ['is asynchronous', z.object({ cents: z.string().transform(async (text) => Number(text)) }), '500'],
+  ] as const)('stays as it is if the schema %s', (_, schema, cents) =>
     simulate(async (app) => {
-      const [first, charged] = [serviceOf(app, compatibility), [] as unknown[]]
+      const [first, charged] = [serviceOf(app), [] as unknown[]]
       const options = { schema: schema as z.ZodType<object> }
-      // A starter of 0.6 stored the converted value, and no note.
-      const isOld = compatibility === '0.6'
-      const old = first.open('plan', subscription(charged, 'cents'), isOld ? {} : options)
-      await old.start({ cents: isOld ? 500 : cents }, { id: 'ada' })
+      const old = first.open('plan', subscription(charged, 'cents'), options)
+      await old.start({ cents }, { id: 'ada' })
       await settle(app)
       await old.close()
       const plans = serviceOf(app).open('plan', subscription(charged, 'cents'), options)
@@ -132,14 +122,14 @@ describe('old and new code side by side', () => {
     simulate(async (app, bed) => {
       const [lines, done] = [[] as string[], [] as string[]]
       const ids = Array.from({ length: 12 }, (_, i) => String(i))
-      const starter = serviceOf(app, '0.7', lines).open('order', release(true, done))
+      const starter = serviceOf(app, lines).open('order', release(true, done))
       for (const id of ids) await starter.start(null, { id })
       await settle(app)
       await starter.close()
       for (let i = 0; i <= oldWorkers; i++) {
         bed.spawn(
           `worker${i}`,
-          async (other) => void serviceOf(other, '0.7', lines).open('order', release(i === oldWorkers, done)),
+          async (other) => void serviceOf(other, lines).open('order', release(i === oldWorkers, done)),
         )
         await sleep(app.world, 500)
       }
@@ -164,10 +154,7 @@ describe('old and new code side by side', () => {
       await settle(app)
       await orders.close()
       for (const name of ['a', 'b', 'c'])
-        bed.spawn(
-          name,
-          async (other) => void serviceOf(other, '0.7', lines).open('order', release(false, [])),
-        )
+        bed.spawn(name, async (other) => void serviceOf(other, lines).open('order', release(false, [])))
       await settle(app)
       await orders.signal('7', 'ship')
       await settle(app)

@@ -15,7 +15,7 @@ test('a fan-out keeps few starts in flight, and all its children run', () =>
       return commit.apply(this, given).finally(() => inFlight--)
     })
     onTestFinished(() => spy.mockRestore())
-    const { workflows } = new Althing(store, world, { compatibility: '0.7' })
+    const { workflows } = new Althing(store, world)
     const child = workflows.open('child', async (_, index: number) => index)
     const indexes = Array.from({ length: 200 }, (_, index) => index)
     const parent = workflows.open('parent', (workflow) =>

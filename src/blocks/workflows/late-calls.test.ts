@@ -4,7 +4,7 @@ import { createDeferred } from '../../core/base/deferred.ts'
 import { open } from '../althing.ts'
 
 async function opened() {
-  const althing = await open('memory:', { compatibility: '0.6', logger: { log() {} } })
+  const althing = await open('memory:', { logger: { log() {} } })
   onTestFinished(() => althing.close())
   return althing.workflows
 }
@@ -25,31 +25,18 @@ test('a call after a timer, beside a running step, is no nested call, and a repl
   expect(await runs.run(null)).toEqual([1, 'slow'])
 })
 
-test('a replay waits for a call after a timer, and parks the run at once if a deploy has removed it', async () => {
+test('a replay waits for a call after a timer', async () => {
   const workflows = await opened()
-  const define = (hasLateCall: boolean) =>
-    workflows.open(
-      'run',
-      async (workflow) => {
-        await workflow.step('first', () => 1)
-        if (hasLateCall) await sleep(20).then(() => workflow.step('late', () => 2))
-        workflow.setState('waiting')
-        return await workflow.waitFor('go')
-      },
-      { concurrency: 1, replace: true },
-    )
-  const runs = define(true)
-  for (const id of ['kept', 'changed']) {
-    await runs.start(null, { id })
-    await expect.poll(() => runs.state(id)).toBe('waiting')
-  }
-  await runs.signal('kept', 'go', 3)
-  expect(await runs.result('kept')).toBe(3)
-
-  await define(false).signal('changed', 'go')
-  await expect
-    .poll(async () => (await runs.status('changed')).parked, { timeout: 20_000 })
-    .toContain('the history has step "late"')
+  const runs = workflows.open('run', async (workflow) => {
+    await workflow.step('first', () => 1)
+    await sleep(20).then(() => workflow.step('late', () => 2))
+    workflow.setState('waiting')
+    return await workflow.waitFor('go')
+  })
+  await runs.start(null, { id: 'a' })
+  await expect.poll(() => runs.state('a')).toBe('waiting')
+  await runs.signal('a', 'go', 3)
+  expect(await runs.result('a')).toBe(3)
 })
 
 test('a nested call names its own step, whatever runs beside it', async () => {

@@ -121,11 +121,6 @@ test.each<[script: string, workflow: Phase, step: string, fields?: Partial<StepR
   expect([life.phase, shown, step]).toMatchObject([phase, state, fields])
 })
 
-test.each(['exceed', 'refuse', 'postpone postpone'])('%s fails the step of a workflow from 0.2', (script) => {
-  const { life, shown } = play(script, { release: '0.2' })
-  expect([life.phase, shown]).toEqual(['running', 'failed'])
-})
-
 test.each([
   ['start succeed', 'completed', undefined],
   ['start succeed lose', 'completed', true],

@@ -51,12 +51,12 @@ test('a long run stays on its worker, and moves when that is gone', () =>
     await services[2]?.open('chat').start(null, { id: '1' })
     await sleep(app.world, 125_000)
     for (let i = 1; i <= 6; i++) {
-      expect(await services[i % 3]?.open('chat').update('1', 'say', 0, { timeoutMs: 240 })).toBe(i)
+      expect(await services[i % 3]?.open('chat').update('1', 'say', 0, { timeout: 240 })).toBe(i)
       await sleep(app.world, 500)
     }
     expect(replays.length).toBe(1)
     await replays[0]?.close()
-    expect(await new TransactionService(app).open('chat').update('1', 'say', 0, { timeoutMs: 1_000 })).toBe(7)
+    expect(await new TransactionService(app).open('chat').update('1', 'say', 0, { timeout: 1_000 })).toBe(7)
   }))
 
 test('workers that take turns read only the new pages', () =>

@@ -7,8 +7,7 @@ import { testWorkflow } from '../../testing/workflows/index.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'
 
-const newest = { compatibility: '0.6' } as const
-const crashing = { ...newest, crashes: true }
+const crashing = { crashes: true }
 type Body = (w: WorkflowContext) => Promise<unknown>
 
 describe("a helper's own error", () => {
@@ -143,7 +142,7 @@ describe('an abandoned wait', () => {
     ['a race with each step', true, 2],
   ])('still stops a loop of steps by %s', (_, isRaced, maxPages) =>
     simulate(async (app) => {
-      const service = new TransactionService({ ...app, world: { ...app.world, ...newest } })
+      const service = new TransactionService(app)
       const flow = service.open('flow', async (w) => {
         let [isStopped, pages] = [false, 0]
         const stopped = (async () => void (await w.waitFor('stop'), (isStopped = true)))()
@@ -218,7 +217,7 @@ describe('a child with a used id', () => {
       expect(await imports.run(names)).toEqual(names)
       expect(written.size).toBe(3)
       expect(context.now() - startMs).toBeLessThan(62 * 60_000)
-    }, newest))
+    }))
 
   test('is neither cancelled nor compensated with the parent that joined it', () =>
     testWorkflow(
@@ -233,7 +232,7 @@ describe('a child with a used id', () => {
         expect([await index.result('busy'), [...undone]]).toEqual(['busy', ['own']])
         expect((await imports.status('1'))?.unresolved ?? []).toEqual([])
       },
-      effort(newest, crashing),
+      effort({}, crashing),
     ))
 
   test('gets the failure of that run, and its result after a resume', () =>
@@ -245,7 +244,7 @@ describe('a child with a used id', () => {
       broken.clear()
       await imports.resume('1', { keep: ['*'] })
       expect(await imports.result('1')).toEqual(['a', 'a'])
-    }, newest))
+    }))
 
   test('does not wait for its own ancestor', () =>
     testWorkflow(async ({ althing }) => {
@@ -254,5 +253,5 @@ describe('a child with a used id', () => {
         (w): Promise<unknown> => w.child('next', walk, null, { id: w.id === 'a' ? 'b' : 'a' }),
       )
       await expect(walk.run(null, { id: 'a' })).rejects.toThrow('the id a is taken')
-    }, newest))
+    }))
 })

@@ -65,7 +65,7 @@ type Plan = { readonly first: string; readonly next: string; readonly wait: stri
 async function transfer(saga: WorkflowContext, { first, next, wait, leaves }: Plan): Promise<void> {
   await saga.lock(first)
   await saga.sleep('check', '1s')
-  const second = saga.lock(next, { waitTimeout: wait, failCycles: true })
+  const second = saga.lock(next, { waitTimeout: wait })
   await Promise.race(leaves === undefined ? [second] : [second, saga.sleep('leave', leaves)])
 }
 
@@ -84,27 +84,11 @@ test.each([
   }),
 )
 
-test.each([true, false])(
-  'without failCycles, a deadlock lasts until a cancel (%s) or its timeout',
-  (cancels) =>
-    simulate(async (app) => {
-      const flow = new TransactionService(app).open('transfer', async (saga, next: string) => {
-        await saga.lock(saga.id)
-        await saga.sleep('check', '1s')
-        await saga.lock(next, { waitTimeout: next === 'b' ? '15s' : '1h' })
-      })
-      await Promise.all([flow.start('b', { id: 'a' }), flow.start('a', { id: 'b' })])
-      await sleep(app.world, 10_000)
-      if (cancels) await flow.cancel('b')
-      expect(await flow.result('a').then(() => 'done', String)).toContain(cancels ? 'done' : 'in a deadlock')
-    }),
-)
-
 test("a child that wants its parent's lock names the cycle", () =>
   testWorkflow(
     async ({ althing: { workflows }, now }) => {
       const startMs = now()
-      const pay = workflows.open('pay', (saga) => saga.lock('ada', { waitTimeout: '1h', failCycles: true }))
+      const pay = workflows.open('pay', (saga) => saga.lock('ada', { waitTimeout: '1h' }))
       const order = workflows.open('order', (saga) =>
         saga.lock('ada').then(() => saga.child('pay', pay, null, { id: '2' })),
       )

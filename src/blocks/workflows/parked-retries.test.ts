@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { covering } from '../../../test/levels/level.ts'
 import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
-import type { Compatibility } from '../../core/contracts/world.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'
@@ -22,11 +21,8 @@ describe.each([
   ['a compensation', refund, 'aborted'],
   ['an irreversible step', finalCharge, 'completed'],
 ] as const)('%s whose provider is down', (_, body, ending) => {
-  async function parkedRun(
-    app: App,
-    { compatibility = '0.5' as Compatibility, options = {}, error = new Error('down') } = {},
-  ) {
-    const service = new TransactionService({ ...app, world: { ...app.world, compatibility } })
+  async function parkedRun(app: App, { options = {}, error = new Error('down') } = {}) {
+    const service = new TransactionService(app)
     const provider = { isDown: true, calls: 0 }
     const call = () => {
       provider.calls += 1
@@ -79,7 +75,6 @@ describe.each([
   test.each(
     covering(
       [
-        ['without the setting', { compatibility: '0.4' }],
         ['with parkAfter', { options: { parkAfter: 3 } }],
         ['after a reject', { error: reject('down') }],
       ] as const,
@@ -94,29 +89,23 @@ describe.each([
   )
 })
 
-test.each([
-  ['0.4', 0],
-  ['0.5', 1],
-] as const)(
-  'with %s, a cancel during a bad deploy leads to %i refunds after its rollback',
-  (compatibility, expected) =>
-    simulate(async (app) => {
-      const service = new TransactionService({ ...app, world: { ...app.world, compatibility } })
-      let [isBad, refunds] = [false, 0]
-      const flow = service.open('flow', async (workflow) => {
-        if (isBad) await workflow.step('unguarded', () => 1)
-        // This result moves the step from the record to a page.
-        await workflow.step('pay', () => 'x'.repeat(3_000), { compensate: () => refunds++ })
-        await workflow.sleep('visit', '9d')
-      })
-      await flow.start(null, { id: '1' })
-      await sleep(app.world, 2_000)
-      isBad = true
-      await flow.cancel('1')
-      await sleep(app.world, 2 * minute)
-      expect((await service.search({ state: 'parked' })).transactions).toHaveLength(1)
-      isBad = false
-      await sleep(app.world, 2 * minute)
-      expect(refunds).toBe(expected)
-    }),
-)
+test('a cancel during a bad deploy leads to a refund after its rollback', () =>
+  simulate(async (app) => {
+    const service = new TransactionService(app)
+    let [isBad, refunds] = [false, 0]
+    const flow = service.open('flow', async (workflow) => {
+      if (isBad) await workflow.step('unguarded', () => 1)
+      // This result moves the step from the record to a page.
+      await workflow.step('pay', () => 'x'.repeat(3_000), { compensate: () => refunds++ })
+      await workflow.sleep('visit', '9d')
+    })
+    await flow.start(null, { id: '1' })
+    await sleep(app.world, 2_000)
+    isBad = true
+    await flow.cancel('1')
+    await sleep(app.world, 2 * minute)
+    expect((await service.search({ state: 'parked' })).runs).toHaveLength(1)
+    isBad = false
+    await sleep(app.world, 2 * minute)
+    expect(refunds).toBe(1)
+  }))

@@ -92,16 +92,13 @@ test.each(Object.entries(cases))('%s, with a crash at each commit', (_, [body, r
       for (const value of [1, 2]) await flow.signal('a', 'paid', value)
       expect(await flow.result('a')).toEqual(result)
     },
-    { compatibility: '0.5', crashes: true },
+    { crashes: true },
   ),
 )
 
-test.each([
-  ['0.4', ['tea']],
-  ['0.5', ['tea', 'rice']],
-] as const)('with %s, a loop that races two signals collects %j', (compatibility, items) =>
+test('a loop that races two signals collects both', () =>
   simulate(async (app) => {
-    const service = new TransactionService({ ...app, world: { ...app.world, compatibility } })
+    const service = new TransactionService(app)
     const cart = service.open('cart', async (w) => {
       const next = () => Promise.race([w.waitFor('add'), w.waitFor('gift'), w.sleep('idle', '1m')])
       return [await next(), await next()].filter(Boolean)
@@ -110,6 +107,5 @@ test.each([
     await cart.signal('a', 'add', 'tea')
     await pause(app.world, 5_000)
     await cart.signal('a', 'gift', 'rice')
-    expect(await cart.result('a')).toEqual(items)
-  }),
-)
+    expect(await cart.result('a')).toEqual(['tea', 'rice'])
+  }))

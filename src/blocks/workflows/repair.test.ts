@@ -31,7 +31,7 @@ class Outside {
 }
 
 function scene(body: (context: WorkflowTest, outside: Outside) => Promise<void>, crashes = false) {
-  return testWorkflow((context) => body(context, new Outside()), { compatibility: '0.5', crashes })
+  return testWorkflow((context) => body(context, new Outside()), { crashes })
 }
 
 test.each([
@@ -367,28 +367,25 @@ test.each([
   }),
 )
 
-test.each(['0.4', '0.5'] as const)(
-  'with %s, cancelling a failed run, and what doctor and a bulk resume make of it',
-  (compatibility) =>
-    simulate(async (app) => {
-      const isNew = compatibility === '0.5'
-      const service = new TransactionService({ ...app, world: { ...app.world, compatibility } })
-      const flow = service.open('flow', (workflow) => new Outside().step(workflow, 'lookup'))
-      for (const id of '123') await flow.run(null, { id }).catch(() => {})
-      expect([await flow.cancel('1'), await flow.cancel('1')]).toEqual([isNew, false])
-      const declined = service.open('declined', (workflow) =>
-        workflow.step('pay', () => Promise.reject(reject('no'))),
-      )
-      await expect(declined.run(null)).rejects.toThrow('no')
-      expect(Object.fromEntries(await countFailed(new KeySearch(app.store), {}))).toEqual(
-        isNew ? { flow: { exhausted: 2, rejected: 0 }, declined: { exhausted: 0, rejected: 1 } } : {},
-      )
-      const all = { action: 'resume', state: 'aborted', name: 'flow', dryRun: true } as never
-      expect((await operations.bulk.run(app as unknown as Desk, all, {})).changed).toBe(isNew ? 2 : 3)
-      await flow.erase('1')
-      expect(await keysUnder(app.store, keys.history)).toEqual([])
-    }),
-)
+test('cancelling a failed run, and what doctor and a bulk resume make of it', () =>
+  simulate(async (app) => {
+    const service = new TransactionService(app)
+    const flow = service.open('flow', (workflow) => new Outside().step(workflow, 'lookup'))
+    for (const id of '123') await flow.run(null, { id }).catch(() => {})
+    expect([await flow.cancel('1'), await flow.cancel('1')]).toEqual([true, false])
+    const declined = service.open('declined', (workflow) =>
+      workflow.step('pay', () => Promise.reject(reject('no'))),
+    )
+    await expect(declined.run(null)).rejects.toThrow('no')
+    expect(Object.fromEntries(await countFailed(new KeySearch(app.store), {}))).toEqual({
+      flow: { exhausted: 2, rejected: 0 },
+      declined: { exhausted: 0, rejected: 1 },
+    })
+    const all = { action: 'resume', state: 'aborted', name: 'flow', dryRun: true } as never
+    expect((await operations.bulk.run(app as unknown as Desk, all, {})).changed).toBe(2)
+    await flow.erase('1')
+    expect(await keysUnder(app.store, keys.history)).toEqual([])
+  }))
 
 test('a resume that repeats a compensated step parks at a renamed one, until its name is back', () =>
   scene(async ({ althing }, outside) => {
@@ -428,30 +425,25 @@ test.each(['failed', 'shipped'])(
     }),
 )
 
-test.each(['0.4', '0.5'] as const)('with %s, what signalWithStart does to a failed run', (compatibility) =>
-  testWorkflow(
-    async ({ althing, sleep }) => {
-      const outside = new Outside()
-      const flow = althing.workflows.open('flow', async (workflow) => {
-        const first = await workflow.waitFor('item')
-        await workflow.sleep('think', '1m')
-        await outside.step(workflow, 'lookup')
-        return [first, await workflow.waitFor('item')]
-      })
-      const send = (id: string, item: number) => flow.signalWithStart(id, 'item', item)
-      for (const id of 'ab') for (const item of [1, 2]) await send(id, item)
-      await sleep('1h')
-      if (compatibility === '0.4') return expect((await send('a', 3)).isNew).toBe(true)
-      await expect(send('a', 3)).rejects.toThrow('has failed; resume it')
-      outside.broken.clear()
-      await flow.resume('a')
-      expect(await flow.result('a')).toEqual([1, 2])
-      await flow.cancel('b')
-      for (const id of 'ab') expect((await send(id, 4)).isNew).toBe(true)
-    },
-    { compatibility },
-  ),
-)
+test('signalWithStart replaces a failed run only once that is resumed or cancelled', () =>
+  testWorkflow(async ({ althing, sleep }) => {
+    const outside = new Outside()
+    const flow = althing.workflows.open('flow', async (workflow) => {
+      const first = await workflow.waitFor('item')
+      await workflow.sleep('think', '1m')
+      await outside.step(workflow, 'lookup')
+      return [first, await workflow.waitFor('item')]
+    })
+    const send = (id: string, item: number) => flow.signalWithStart(id, 'item', item)
+    for (const id of 'ab') for (const item of [1, 2]) await send(id, item)
+    await sleep('1h')
+    await expect(send('a', 3)).rejects.toThrow('has failed; resume it')
+    outside.broken.clear()
+    await flow.resume('a')
+    expect(await flow.result('a')).toEqual([1, 2])
+    await flow.cancel('b')
+    for (const id of 'ab') expect((await send(id, 4)).isNew).toBe(true)
+  }))
 
 test('a search for failed runs leaves out the cancelled and timed-out ones', () =>
   scene(async ({ althing: { workflows }, sleep }, outside) => {
@@ -462,7 +454,7 @@ test('a search for failed runs leaves out the cancelled and timed-out ones', () 
     await flow.start(null, { timeout: '1s' })
     await flow.cancel('cancelled')
     await sleep('1h')
-    expect((await workflows.search({ state: 'failed' })).transactions).toMatchObject([{ id: 'failed' }])
+    expect((await workflows.search({ state: 'failed' })).runs).toMatchObject([{ id: 'failed' }])
   }))
 
 test("a test's clock skips the wait between two limited calls of a step", () =>
@@ -476,7 +468,7 @@ test("a test's clock skips the wait between two limited calls of a step", () =>
 
 test('a bulk resume takes the runs that their code refused only if it names their error', () =>
   simulate(async (app) => {
-    const service = new TransactionService({ ...app, world: { ...app.world, compatibility: '0.5' } })
+    const service = new TransactionService(app)
     const lookUp = (workflow: WorkflowContext) => new Outside().step(workflow, 'lookup')
     const child = service.open('child', lookUp)
     const flow = service.open('flow', async (workflow) => {
@@ -495,4 +487,25 @@ test('a bulk resume takes the runs that their code refused only if it names thei
       note: expect.stringContaining('left out'),
     })
     expect(await bulk('sold out')).toMatchObject({ changed: 2, note: undefined })
+  }))
+
+test('a restart repeats children with fixed ids, however they have ended', () =>
+  testWorkflow(async ({ althing: { workflows }, sleep }) => {
+    const paid: string[] = []
+    const payment = workflows.open('payment', async (workflow) => {
+      await workflow.step('pay', () => void paid.push(workflow.id))
+      if (workflow.id === 'failed') throw reject('no such account')
+      if (workflow.id !== 'completed') await workflow.sleep('receipt', '1h')
+    })
+    const ids = ['cancelled', 'completed', 'failed', 'terminated']
+    const payroll = workflows.open('payroll', (workflow) =>
+      Promise.allSettled(ids.map((id) => workflow.child(id, payment, null, { id }))).then(() => {}),
+    )
+    await payroll.start(null, { id: 'may' })
+    await sleep('1m')
+    await Promise.all([payment.cancel('cancelled'), payment.terminate('terminated')])
+    await payroll.result('may')
+    await payroll.restart('may')
+    await payroll.result('may')
+    expect(paid.slice(ids.length).sort()).toEqual(ids)
   }))

@@ -132,7 +132,7 @@ test.each([
       const stuck = isFinal ? 'b' : 'undo a ok'
       expect(await service.unfinished()).toMatchObject({
         counts: [{ parked: 1 }],
-        transactions: [{ parked: expect.stringContaining(stuck), actions: ['retry', 'skip'] }],
+        runs: [{ parked: expect.stringContaining(stuck), actions: ['retry', 'skip'] }],
       })
       broken.clear()
       expect([await trip.cancel(id), await trip[action](id)]).toEqual([false, true])

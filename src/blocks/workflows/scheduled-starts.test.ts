@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest'
-import { effort } from '../../../test/levels/level.ts'
 import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { testWorkflow } from '../../testing/workflows/index.ts'
 import { QueueKeys } from '../queues/queue-keys.ts'
@@ -35,10 +34,8 @@ describe('a delayed run', () => {
       const result = flow.run(null, { id: 'a', tags: ['later'], ...time })
       await sleep(app.world, 59_000)
       expect(await flow.status('a')).toMatchObject({ state: 'running', dueMs, parked: undefined, steps: [] })
-      expect((await service.search({ tags: ['later'], state: 'open' })).transactions).toMatchObject([
-        { dueMs },
-      ])
-      expect((await service.search({ state: 'parked' })).transactions).toEqual([])
+      expect((await service.search({ tags: ['later'], state: 'open' })).runs).toMatchObject([{ dueMs }])
+      expect((await service.search({ state: 'parked' })).runs).toEqual([])
       expect((await service.unfinished()).counts).toMatchObject([{ open: 1, parked: 0 }])
       expect(await flow.start(null, { id: 'a' })).toEqual({ id: 'a', isNew: false })
       expect(await result).toBeGreaterThanOrEqual(dueMs)
@@ -74,7 +71,7 @@ describe('a delayed run', () => {
       await flow.signal('a', 'note', 1)
       await flow.signal('a', 'note', 2, { key: 'second' })
       expect(await flow.signalWithStart('a', 'note', 3)).toMatchObject({ isNew: false })
-      const reply = flow.update('a', 'ask', null, { timeoutMs: 120_000 })
+      const reply = flow.update('a', 'ask', null, { timeout: 120_000 })
       expect([await flow.retry('a'), await flow.skip('a')]).toEqual([false, false])
       await expect(flow.resume('a')).rejects.toMatchObject({ code: 'conflict' })
       await flow.restart('a')
@@ -321,43 +318,40 @@ test('bad options are refused before anything is stored', () =>
         refused(Object.keys(options).join()),
       )
     await expect(flow.repeat('a'.repeat(243), null, { every: '1s' })).rejects.toMatchObject(refused('id'))
-    expect([await flow.repeats(), (await service.search()).transactions]).toEqual([[], []])
+    expect([await flow.repeats(), (await service.search()).runs]).toEqual([[], []])
     await flow.repeat('a'.repeat(242), null, { every: '1s' })
     await sleep(app.world, 3_000)
-    expect((await service.search({ state: 'completed' })).transactions).not.toEqual([])
+    expect((await service.search({ state: 'completed' })).runs).not.toEqual([])
   }))
 
-test.each([undefined, '0.6'] as const)(
-  "a test's clock moves delays and schedules (setting %s)",
-  (compatibility) =>
-    testWorkflow(
-      async ({ althing, sleep, now }) => {
-        const begun = new Set<string>()
-        const flow = althing.workflows.open(
-          'flow',
-          async (workflow) => {
-            await workflow.step('begin', () => void begun.add(workflow.id))
-            await workflow.sleep('rest', '1s')
-            return workflow.now()
-          },
-          { perKey: { concurrency: 1 } },
-        )
-        const fromMs = now()
-        await flow.start(null, { id: 'first', key: 'ada', delay: '30d' })
-        await flow.start(null, { id: 'low', key: 'ada', delay: 30 * 86_400_000 + 1 })
-        await flow.start(null, { id: 'high', key: 'ada', delay: 30 * 86_400_000 + 1, priority: 1 })
-        await sleep('29d')
-        expect(begun.size).toBe(0)
-        expect(await flow.result('low')).toBeGreaterThan(fromMs + 30 * 86_400_000)
-        expect([...begun]).toEqual(['first', 'high', 'low'])
-        await flow.repeat('nightly', null, { cron: '0 3 * * *' })
-        await sleep('2d')
-        expect(begun.size).toBe(5)
-        expect((await flow.repeats())[0]?.nextAtMs).toBeGreaterThan(now())
-        await flow.stopRepeating('nightly')
-        await sleep('2d')
-        expect(begun.size).toBe(5)
-      },
-      { compatibility, crashes: effort(compatibility === '0.6', true) },
-    ),
-)
+test("a test's clock moves delays and schedules", () =>
+  testWorkflow(
+    async ({ althing, sleep, now }) => {
+      const begun = new Set<string>()
+      const flow = althing.workflows.open(
+        'flow',
+        async (workflow) => {
+          await workflow.step('begin', () => void begun.add(workflow.id))
+          await workflow.sleep('rest', '1s')
+          return workflow.now()
+        },
+        { perKey: { concurrency: 1 } },
+      )
+      const fromMs = now()
+      await flow.start(null, { id: 'first', key: 'ada', delay: '30d' })
+      await flow.start(null, { id: 'low', key: 'ada', delay: 30 * 86_400_000 + 1 })
+      await flow.start(null, { id: 'high', key: 'ada', delay: 30 * 86_400_000 + 1, priority: 1 })
+      await sleep('29d')
+      expect(begun.size).toBe(0)
+      expect(await flow.result('low')).toBeGreaterThan(fromMs + 30 * 86_400_000)
+      expect([...begun]).toEqual(['first', 'high', 'low'])
+      await flow.repeat('nightly', null, { cron: '0 3 * * *' })
+      await sleep('2d')
+      expect(begun.size).toBe(5)
+      expect((await flow.repeats())[0]?.nextAtMs).toBeGreaterThan(now())
+      await flow.stopRepeating('nightly')
+      await sleep('2d')
+      expect(begun.size).toBe(5)
+    },
+    { crashes: true },
+  ))

@@ -30,7 +30,7 @@ test('every way to start refuses a bad input and stores nothing, and the run get
     ])
       await expect(start()).rejects.toMatchObject(refusalOf('text'))
     await expect(turns.start(7 as never)).rejects.toMatchObject(refusalOf('input'))
-    expect([(await workflows.search()).transactions, await turns.repeats()]).toEqual([[], []])
+    expect([(await workflows.search()).runs, await turns.repeats()]).toEqual([[], []])
     expect(await turns.run({ text: 'owls', words: '7' }, { key: 'ada' })).toEqual({ text: 'owls', words: 7 })
   }))
 
@@ -50,7 +50,7 @@ test("a child's input is checked, also by an asynchronous schema, and a bad one 
     expect([await hasty.run(null), await parent.run('owls')]).toEqual(['b', 'owls!'])
     await sleep(app.world, 5_000)
     expect((await parent.status('bad')).parked).toContain('input: is empty')
-    expect((await service.search({ name: 'child' })).transactions).toHaveLength(1)
+    expect((await service.search({ name: 'child' })).runs).toHaveLength(1)
   }))
 
 test('signals and updates are checked before they are stored, and a refusal leaves the key unused', () =>

@@ -2,7 +2,6 @@
 import { expect, expectTypeOf, test } from 'vitest'
 import { z } from 'zod'
 import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
-import type { Compatibility } from '../../core/contracts/world.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
 import { testWorkflow } from '../../testing/workflows/test-workflow.ts'
 import { open } from '../althing.ts'
@@ -11,32 +10,25 @@ import { recordOf } from './api/workflow-history.ts'
 import { dryReplayOf } from './engine/dry-replay.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'
 
-function serviceOf(app: App, compatibility: Compatibility = '0.7') {
+function serviceOf(app: App) {
   const lines: string[] = []
   const logger = { log: (level: string, message: string) => void lines.push(`${level}: ${message}`) }
   return {
     lines,
-    service: new TransactionService({ ...app, world: { ...app.world, logger, compatibility } }),
+    service: new TransactionService({ ...app, world: { ...app.world, logger } }),
   }
 }
 
 const declined = () => Object.assign(new Error('declined'), { status: 402 })
-const [warning, error] = ['warn: a workflow step failed', 'error: a workflow step failed']
+const warning = 'warn: a workflow step failed'
 
 test.each([
-  ['is caught', '0.7', declined, true, [warning]],
-  [
-    'ends the run',
-    '0.7',
-    declined,
-    false,
-    [warning, 'error: a workflow did not catch the failure of a step'],
-  ],
-  ['is its own reject', '0.7', () => reject('sold out'), false, []],
-  ['is caught under 0.6', '0.6', declined, true, [error]],
-] as const)('the log of a failure that %s', (_, compatibility, failure, catches, expected) =>
+  ['is caught', declined, true, [warning]],
+  ['ends the run', declined, false, [warning, 'error: a workflow did not catch the failure of a step']],
+  ['is its own reject', () => reject('sold out'), false, []],
+] as const)('the log of a failure that %s', (_, failure, catches, expected) =>
   simulate(async (app) => {
-    const { service, lines } = serviceOf(app, compatibility)
+    const { service, lines } = serviceOf(app)
     const flow = service.open('flow', async (workflow) => {
       const step = workflow.step('charge', () => Promise.reject(failure()))
       await (catches ? step.catch(() => {}) : step)
@@ -66,7 +58,7 @@ test('the runs of signalWithStart take turns by runKey, also one that an unread 
     await sleep(app.world, 30_000)
     expect(events.map((each) => each.split(' ')[0]).join()).toBe('begin,end,begin,end,begin,end')
     const found = await service.search({ key: 'ada', state: 'completed' })
-    expect(found.transactions.map(({ id }) => id)).toEqual(['a', 'b'])
+    expect(found.runs.map(({ id }) => id)).toEqual(['a', 'b'])
     expect((await carts.history('a', { run: 1 })).steps[0]?.result).toBe('lamp')
     await expect(carts.signalWithStart('c', 'add', 1, { runKey: '' })).rejects.toThrow('runKey')
   }))
@@ -105,7 +97,7 @@ test('refused, withdrawn and repeated updates and a late decline, wherever the w
       expect(await repay('good', { cents: 300 })).toBe(315)
       expect([...charged.values()]).toEqual([315])
     },
-    { crashes: true, compatibility: '0.7' },
+    { crashes: true },
   ))
 
 test('a replay that changes the stored state is logged once, unless it only adds fields', () =>
@@ -169,8 +161,8 @@ test('bad options are refused before anything starts', () =>
     await expect(flow.history('a', { run: 1 })).rejects.toMatchObject({ code: 'not-found' })
   }))
 
-test("with '0.7', continueAsNew takes the type of the input", async () => {
-  await using althing = await open('memory:', { compatibility: '0.7' })
+test('continueAsNew takes the type of the input', async () => {
+  await using althing = await open('memory:')
   const months = althing.workflows.open('months', async (workflow, month: number) => {
     // @ts-expect-error -- The input is a number.
     if (month < 0) await workflow.continueAsNew('1')
@@ -185,6 +177,4 @@ test("with '0.7', continueAsNew takes the type of the input", async () => {
     { schema: z.object({ plan: z.string() }) },
   )
   expect(await months.run(1)).toBe(3)
-  await using earlier = await open('memory:', { compatibility: '0.6' })
-  earlier.workflows.open('months', (workflow, month: number) => workflow.continueAsNew(String(month)))
 })

@@ -1,13 +1,9 @@
 import { describe, expect, test, vi } from 'vitest'
-import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
-import type { Compatibility } from '../../core/contracts/world.ts'
+import { simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { replayWorkflow } from '../../testing/workflows/index.ts'
 import { actionsText } from './operations/format-runs.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'
-
-const serviceOf = (app: App, compatibility: Compatibility | undefined) =>
-  new TransactionService({ ...app, world: { ...app.world, compatibility } })
 
 async function pay(workflow: WorkflowContext): Promise<void> {
   await workflow.waitFor('go')
@@ -15,25 +11,20 @@ async function pay(workflow: WorkflowContext): Promise<void> {
   await workflow.step('charge', charge, { attempts: 2, compensate() {} }).catch(() => {})
 }
 
-describe.each([
-  [undefined, 'saga'],
-  ['0.5', 'saga'],
-  ['0.6', 'workflow'],
-] as const)('with the setting %s, a workflow is a %s', (compatibility, word) => {
-  test('in every result, but not in the store', () =>
+describe('a workflow is called a workflow', () => {
+  test('in every result', () =>
     simulate(async (app) => {
-      const service = serviceOf(app, compatibility)
+      const service = new TransactionService(app)
       const flow = service.open('pay', pay)
       await flow.start(null, { id: 'a' })
       await sleep(app.world, 1_000)
       const shown = [
         await flow.status('a'),
         await flow.history('a'),
-        ...(await service.search()).transactions,
-        ...(await service.unfinished()).transactions,
+        ...(await service.search()).runs,
+        ...(await service.unfinished()).runs,
       ]
-      expect(shown.map(({ kind }) => kind)).toEqual([word, word, word, word])
-      expect((await serviceOf(app, '0.5').open('pay').status('a')).kind).toBe('saga')
+      expect(shown.map(({ kind }) => kind)).toEqual(Array(4).fill('workflow'))
       await replayWorkflow(pay, await flow.history('a'))
       await flow.terminate('a')
       expect(actionsText(await flow.status('a'))).toBe('resume')
@@ -45,7 +36,7 @@ describe.each([
   test('in its logs', () =>
     simulate(async (app) => {
       const log = vi.spyOn(app.world.logger, 'log')
-      const flow = serviceOf(app, compatibility).open('pay', pay)
+      const flow = new TransactionService(app).open('pay', pay)
       await flow.start(null, { id: 'a' })
       await flow.signal('a', 'go', null)
       await flow.result('a')
@@ -53,6 +44,8 @@ describe.each([
       expect(lines.map(([, message]) => message)).toContainEqual(expect.stringContaining('manual check'))
       expect(lines.length).toBeGreaterThan(1)
       for (const [, , fields] of lines)
-        expect(Object.entries(fields ?? {}).filter(([, value]) => value === 'pay')).toEqual([[word, 'pay']])
+        expect(Object.entries(fields ?? {}).filter(([, value]) => value === 'pay')).toEqual([
+          ['workflow', 'pay'],
+        ])
     }))
 })

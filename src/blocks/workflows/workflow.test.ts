@@ -381,7 +381,7 @@ test('search finds sagas by name, state and age, page by page', () =>
       let cursor: string | undefined
       do {
         const page = await transactions.search({ ...query, limit: 2, cursor })
-        found.push(...page.transactions.map(({ name, id }) => `${name} ${id}`))
+        found.push(...page.runs.map(({ name, id }) => `${name} ${id}`))
         cursor = page.cursor
       } while (cursor !== undefined)
       return found

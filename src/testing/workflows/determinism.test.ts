@@ -6,9 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
 import { testWorkflow, type WorkflowTestOptions } from './test-workflow.ts'
 
-const newest = { compatibility: '0.6' } as const
-
-const run = (body: (w: WorkflowContext) => Promise<unknown>, options: WorkflowTestOptions = newest) =>
+const run = (body: (w: WorkflowContext) => Promise<unknown>, options?: WorkflowTestOptions) =>
   testWorkflow(({ althing }) => althing.workflows.open('order', body).run(Date.now()), options)
 
 const afterStep = (call: () => unknown) => async (w: WorkflowContext) => {
@@ -56,10 +54,7 @@ test('it names a clock before the first step, and keeps the failure of the test 
 test("the workflow's own values, dates of a given time and the console are fine", () =>
   run(async (w) => console.debug(...[new Date(w.now()), w.random(), w.uuid()].slice(3))))
 
-test.each([{ compatibility: '0.5' }, { ...newest, checkDeterminism: false }] as const)(
-  '%j checks nothing',
-  (options) => run(afterStep(Math.random), options),
-)
+test('checkDeterminism: false checks nothing', () => run(afterStep(Math.random), { checkDeterminism: false }))
 
 test('tests that overlap keep their mistakes apart, and leave the globals as they were', async () => {
   const globals = () => [Date, Date.now, Math.random, setTimeout, fetch, process.emit, performance.now]

@@ -27,10 +27,7 @@ export async function replayWorkflow<Input>(
 ): Promise<void> {
   const schema = options?.schema === undefined ? undefined : checkedSchema('schema', options.schema)
   if (typeof body !== 'function') throw invalidArgument('body', body, 'the function of a workflow')
-  // A dry run neither reads nor writes, so it has no reason to warn about dates.
-  const parts = {
-    world: withFakeableTime({ ...createNodeWorld({ dataFolder: '.' }), keepDates: true }, true),
-  } as RunParts
+  const parts = { world: withFakeableTime(createNodeWorld({ dataFolder: '.' }), true) } as RunParts
   const all = [histories].flat()
   const problems: string[] = []
   for (const history of all) {

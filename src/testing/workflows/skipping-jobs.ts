@@ -25,7 +25,6 @@ import { storedAnswers } from '../../blocks/transactions/idempotency.ts'
 import { SkippedRepeats } from './skipped-repeats.ts'
 import { SkippedTurns } from './skipped-turns.ts'
 import type { TestClock } from './test-clock.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 
 interface Job extends Wake {
   dueMs: number
@@ -272,14 +271,9 @@ export class SkippingJobs implements KeyedJobs {
   /** The user's own jobs may be about to signal a saga. A handler that waits for one needs the time to pass. */
   async #areQueuesBusy(): Promise<boolean> {
     const waits = [...this.#callers].filter(({ isTest }) => !isTest).length
-    // On a shared clock, workers have taken all that they may. The other jobs wait for time to pass.
-    const mayStart = waits === 0 && keeps(this.#real, 'test-clock')
+    // Workers have taken all that they may. The other jobs wait for time to pass.
     let jobs = 0
-    for (const { active, waiting, workers, isPaused } of await new QueueOverview(
-      this.#raw,
-      this.#clock.storeWorld,
-    ).list())
-      jobs += active + (mayStart && workers > 0 && !isPaused ? waiting : 0)
+    for (const { active } of await new QueueOverview(this.#raw, this.#clock.world).list()) jobs += active
     return jobs > waits || (waits === 0 && this.#clock.isBusy)
   }
 
@@ -326,7 +320,7 @@ export class SkippingJobs implements KeyedJobs {
   /** Whatever expires by then is gone before any workflow sees the new time. */
   async #advance(toMs: number): Promise<void> {
     if (toMs <= this.#nowMs) return
-    for (const expiry of keeps(this.#real, 'test-clock') ? [] : [{ sweep: sweepRuns }, storedAnswers])
+    for (const expiry of [{ sweep: sweepRuns }, storedAnswers])
       await expiry.sweep(this.#raw, toMs, new AbortController().signal)
     this.#hasSkipped = true
     this.#clock.moveTo(toMs)

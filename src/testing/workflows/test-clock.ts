@@ -4,48 +4,14 @@ import type { Timer, Timers, World } from '../../core/contracts/world.ts'
 import { type FakeClock, fakeClock, realImmediate } from '../../world/fake-clock.ts'
 import { briefMs, FakeableTime } from '../../world/fakeable-time.ts'
 
-/** The clock of a workflow test. It stands still, but a timer that is waited out in real time moves it that far. */
-export interface TestClock {
+/**
+ * The clock of a workflow test. It stands still, but a timer that is waited out in real time moves it that far.
+ * It moves the store and every block, as a test runner's fake timers would, but replaces no global.
+ */
+export class TestClock extends FakeableTime implements SkippingClock {
   readonly world: World
-  readonly storeWorld: World
-  /** The wall time of the next timer that a skip must stop at. */
-  readonly nextMs: number
-  /** True while a handler runs, or a block loads its code. */
-  readonly isBusy: boolean
-  /** Never moves it back. */
-  moveTo(wallMs: number): void
-  /** Calls back once the work that needs no timer has had its turn. */
-  afterTurn(callback: () => void): void
-}
-
-/** Before `compatibility: '0.5'`, a skip moves only the wall time, and fires no timer. */
-export function wallClockOnly(real: World): TestClock {
-  const { timers } = real
-  let nowMs = real.clock.wallMs()
-  const moveTo = (wallMs: number): void => void (nowMs = Math.max(nowMs, Math.ceil(wallMs)))
-  const immediate = (callback: () => void): void => timers.immediate(callback)
-  const after: Timers['after'] = (delayMs, callback, isAwaited) => {
-    const dueMs = nowMs + delayMs
-    const fire = (): void => {
-      moveTo(dueMs)
-      callback()
-    }
-    return timers.after(delayMs, fire, isAwaited)
-  }
-  const clock: SkippingClock = {
-    wallMs: () => nowMs,
-    monotonicMs: () => real.clock.monotonicMs(),
-    realTimers: timers,
-  }
-  const world = { ...real, clock, timers: { after, immediate } }
-  return { world, storeWorld: real, nextMs: Infinity, isBusy: false, moveTo, afterTurn: immediate }
-}
-
-/** Moves the store and every block, as a test runner's fake timers would, but replaces no global. */
-export class SharedClock extends FakeableTime implements TestClock, SkippingClock {
-  readonly world: World
-  readonly storeWorld: World
   readonly realTimers: Timers
+  /** Calls back once the work that needs no timer has had its turn. */
   readonly afterTurn = realImmediate
   readonly #startMs: number
   readonly #source: FakeClock
@@ -55,7 +21,7 @@ export class SharedClock extends FakeableTime implements TestClock, SkippingCloc
 
   constructor(real: World) {
     super(true)
-    this.world = this.storeWorld = { ...real, clock: this, timers: this }
+    this.world = { ...real, clock: this, timers: this }
     this.realTimers = real.timers
     this.#startMs = this.#nowMs = real.clock.wallMs()
     this.#source = {
@@ -71,10 +37,12 @@ export class SharedClock extends FakeableTime implements TestClock, SkippingCloc
     }
   }
 
+  /** The wall time of the next timer that a skip must stop at. */
   get nextMs(): number {
     return this.#nowMs + Math.ceil(this.untilAwaitedMs())
   }
 
+  /** True while a handler runs, or a block loads its code. */
   get isBusy(): boolean {
     return this.#handlers > 0 || isModuleLoading()
   }
@@ -83,6 +51,7 @@ export class SharedClock extends FakeableTime implements TestClock, SkippingCloc
     return this.#nowMs
   }
 
+  /** Never moves it back. */
   moveTo(wallMs: number): void {
     this.#nowMs = Math.max(this.#nowMs, Math.ceil(wallMs))
     this.#pacer?.timer?.cancel()

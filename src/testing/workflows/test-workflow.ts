@@ -13,14 +13,12 @@ import { NodeLogger } from '../../world/logger.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 import { mistakesOfTest, watchDeterminism } from '../world/determinism-watch.ts'
 import { type Crash, inTest, SkippingJobs } from './skipping-jobs.ts'
-import { chosenCompatibility, keeps } from '../../core/contracts/compatibility.ts'
-import { SharedClock, wallClockOnly } from './test-clock.ts'
-import type { DateSetting } from '../../core/contracts/values.ts'
-import type { Compatibility } from '../../core/contracts/world.ts'
+import { refuseOlderSetting, type RetiredSetting } from '../../core/contracts/retired-setting.ts'
+import { TestClock } from './test-clock.ts'
 
 /** The context that {@link testWorkflow} passes to a test. */
 export interface WorkflowTest {
-  /** An Althing instance on an empty in-memory store. With `compatibility: '0.5'` every block uses the fake clock, and otherwise only workflows. */
+  /** An Althing instance on an empty in-memory store. Every block uses the fake clock. */
   readonly althing: Althing
   /**
    * Advances the fake clock, and resolves once all work that became due is done. Awaiting a
@@ -32,17 +30,10 @@ export interface WorkflowTest {
 }
 
 /** Options for {@link testWorkflow}. */
-export interface WorkflowTestOptions {
+export interface WorkflowTestOptions extends RetiredSetting {
   /** Runs the test twice more for each commit of the worker: with a crash just before it, and just after it. Default false. */
   readonly crashes?: boolean
-  /** The release whose defaults apply. Pass the same value as to `open`. */
-  readonly compatibility?: Compatibility
-  /** Keeps each `Date` a `Date`, like the same option of `open`. Default false, or true with `compatibility: '0.5'`. */
-  readonly keepDates?: boolean
-  /**
-   * With `compatibility: '0.7'`, fails the test if a workflow uses a clock, a random number, a timer or I/O outside a
-   * step. Default true.
-   */
+  /** Fails the test if a workflow uses a clock, a random number, a timer or I/O outside a step. Default true. */
   readonly checkDeterminism?: boolean
 }
 
@@ -55,25 +46,25 @@ export async function testWorkflow(
   options: WorkflowTestOptions = {},
 ): Promise<void> {
   if (typeof test !== 'function') throw invalidArgument('test', test, 'an async function')
-  assertKnownOptions(options, ['crashes', 'keepDates', 'compatibility', 'checkDeterminism'])
-  const { crashes = false, keepDates, checkDeterminism = true } = options
-  for (const [field, value] of Object.entries({ crashes, keepDates, checkDeterminism }))
+  assertKnownOptions(options, ['crashes', 'compatibility', 'checkDeterminism'])
+  const { crashes = false, checkDeterminism = true } = options
+  for (const [field, value] of Object.entries({ crashes, checkDeterminism }))
     if (value !== undefined && typeof value !== 'boolean')
       throw invalidArgument(field, value, 'true or false')
-  const setting = { keepDates, compatibility: chosenCompatibility(options.compatibility) }
+  refuseOlderSetting(options.compatibility)
   const mistakes = checkDeterminism ? new Set<string>() : undefined
   const run = (crash?: Crash): Promise<number> =>
-    runOnce(test, setting, mistakes, crash).then(
+    runOnce(test, mistakes, crash).then(
       (commits) => (assertDeterministic(mistakes), commits),
       (cause: unknown) => (assertDeterministic(mistakes, cause), Promise.reject(cause)),
     )
-  const endWatch = keeps(setting, 'test-determinism') ? undefined : watchDeterminism()
+  const endWatch = watchDeterminism()
   try {
     const commits = await run()
     for (let commit = 1; crashes && commit <= commits; commit++)
       for (const when of ['before', 'after'] as const) await run({ commit, when })
   } finally {
-    endWatch?.()
+    endWatch()
   }
 }
 
@@ -87,20 +78,17 @@ function assertDeterministic(mistakes: ReadonlySet<string> = new Set(), cause?: 
 /** Resolves with the number of commits. */
 async function runOnce(
   test: (context: WorkflowTest) => unknown,
-  setting: DateSetting,
   mistakes: Set<string> | undefined,
   crash?: Crash,
 ): Promise<number> {
   // The runs with a crash would only repeat the lines of the first.
   const logger = crash === undefined ? new NodeLogger('error') : { log: () => {} }
-  const isShared = !keeps(setting, 'test-clock')
-  const real = withFakeableTime({ ...createNodeWorld({ dataFolder: '.', logger }), ...setting }, !isShared)
+  const real = withFakeableTime(createNodeWorld({ dataFolder: '.', logger }), false)
   const ended = createDeferred<void>()
   real.clock.runDuring?.(ended.promise)
-  const clock = isShared ? new SharedClock(real) : wallClockOnly(real)
-  const jobs = new SkippingJobs(await openLocalStore({ world: clock.storeWorld }), real, clock, crash)
-  if (mistakes && !keeps(setting, 'test-determinism'))
-    jobs.inTask = (task) => mistakesOfTest.run(mistakes, task)
+  const clock = new TestClock(real)
+  const jobs = new SkippingJobs(await openLocalStore({ world: clock.world }), real, clock, crash)
+  if (mistakes) jobs.inTask = (task) => mistakesOfTest.run(mistakes, task)
   const [{ store }, { world }] = [jobs, clock]
   void keepingAlive(real, ended.promise)
   const althing = new Althing(store, world, { accept: ['durable'] })

@@ -3,13 +3,11 @@
 //
 //   period-DIGEST-RUN-0: "COUNT TEXT"   period-DIGEST-RUN-1: "TEXT"   ...      together, its record as JSON
 import { digestOf } from '../../../core/block/digest.ts'
-import { chosenCompatibility } from '../../../core/contracts/compatibility.ts'
 import { isStoreFull } from '../../../core/contracts/store-reserve.ts'
 import type { CallOptions, Fence } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { retentionAfter } from '../model/retention.ts'
 import { type RunRecord, runNumberOf, stepNonceOf } from '../model/run-record.ts'
-import { rulesOf, successorMarks } from '../model/run-rules.ts'
 import { isLarge } from '../model/values.ts'
 import type { RunChange, RunCommit, RunHead, RunStore } from '../storage/run-store.ts'
 import { successorOf } from './run-start.ts'
@@ -23,10 +21,7 @@ const idOf = (path: string, run: number, part: number): string => `period-${dige
 /** The run that follows a `continueAsNew`. */
 export function nextPeriodOf(world: World, record: RunRecord, input: string): RunRecord {
   const run = { number: runNumberOf(record) + 1, atMs: world.clock.wallMs() }
-  const plain = { ...successorOf(world, record), input, run }
-  const marked = { ...plain, ...successorMarks(plain, chosenCompatibility(world.compatibility)) }
-  const next = { ...marked, ...retentionAfter(record, marked) }
-  if (!rulesOf(next).keepsPeriods) return next
+  const next = { ...successorOf(world, record), input, run, ...retentionAfter(record) }
   // A restored run derives the same keys again. The seed also outlasts a resume or restart.
   const nonce = digestOf([record.seed ?? stepNonceOf(record), run.number]).slice(0, next.nonce.length)
   // The keys store a large input under a nonce of their own.
@@ -59,7 +54,7 @@ export async function keepPeriod(
   return [changeOf(0)]
 }
 
-/** Opens `record` in place of an ended run, which stays readable if it follows `'0.7'`. */
+/** Opens `record` in place of an ended run, which stays readable. */
 export async function startAfter(
   runs: RunStore,
   ended: RunHead,
@@ -67,9 +62,8 @@ export async function startAfter(
   options?: CallOptions,
 ): Promise<RunCommit> {
   const { path } = ended
-  const isKept = rulesOf(ended.record).keepsPeriods
-  const whole = isKept ? await runs.load(ended, options) : undefined
-  const run = isKept ? { number: runNumberOf(ended.record) + 1, atMs: record.atMs } : record.run
+  const whole = await runs.load(ended, options)
+  const run = { number: runNumberOf(ended.record) + 1, atMs: record.atMs }
   return {
     expect: [
       { is: 'not-open', path },

@@ -3,7 +3,7 @@ import type { Lifecycle } from '../model/lifecycle.ts'
 import type { RunRecord } from '../model/run-record.ts'
 import type { RunParts } from './run-parts.ts'
 
-/** Begins the signal name of an update. Earlier versions leave such signals alone. */
+/** Begins the signal name of an update. */
 export const updatePrefix = '\u0001'
 
 /** Leaves room in the next commit. */
@@ -66,7 +66,7 @@ export class RunInbox {
     }
   }
 
-  /** The id of a signal in the form of 0.1 is empty. */
+  /** The id of a signal from `InboxReader.named` is empty. */
   *[Symbol.iterator](): Generator<InboxEntry> {
     for (const [signal, value] of this.#reader?.named ?? [])
       if (this.#journal?.record.takenSignals?.includes(signal) !== true) yield ['', { signal, value }]

@@ -1,6 +1,5 @@
 import type { RunOutput } from '../../../core/block/run-output.ts'
 import { checkLoss } from '../../../core/contracts/check-loss.ts'
-import { chosenCompatibility, keeps } from '../../../core/contracts/compatibility.ts'
 import { checkedName, randomId } from '../../../core/block/names.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import type { World } from '../../../core/contracts/world.ts'
@@ -10,12 +9,11 @@ import type { StandardSchema } from '../../../core/schemas/standard-schema.ts'
 import { inputText } from '../model/json-text.ts'
 import type { StartOptions } from './start-options.ts'
 import { digestOf } from '../../../core/block/digest.ts'
-import type { DateSetting } from '../../../core/contracts/values.ts'
 import type { Wake } from '../storage/run-jobs.ts'
 import type { RunChange, RunCommit, RunCondition } from '../storage/run-store.ts'
 import type { RunParts } from './run-parts.ts'
 import { isWorkflow, queuedJob, type RunRecord } from '../model/run-record.ts'
-import { settingOf, starterMark } from '../model/run-rules.ts'
+import { commitKeepMs, usualKeepMs } from '../model/retention.ts'
 import { checkedTags } from '../model/run-tags.ts'
 import { storedInput } from '../model/stored-input.ts'
 import { payloadBytesMax } from '../model/values.ts'
@@ -49,12 +47,10 @@ export function newRecord(
 ): RunRecord {
   const { key, tags, timeout, keepFor = form.keepMs, priority = parent?.priority } = options
   form.check?.(input)
-  const values = parent === undefined ? world : runSetting(world, parent)
   const atMs = world.clock.wallMs()
-  const setting = chosenCompatibility(world.compatibility)
-  const usual = isWorkflow(form) && !keeps(world, 'workflow-retention') ? '7d' : '1d'
+  const usual = isWorkflow(form) ? usualKeepMs : commitKeepMs
   const { notBeforeMs = atMs } = startTimeOf(options, atMs, 'workflow')
-  const text = inputText(values, 'input', checkLoss('input', input), payloadBytesMax)
+  const text = inputText('input', checkLoss('input', input), payloadBytesMax)
   const stored = form.schema && storedInput(form.schema, text)
   const record: RunRecord = {
     kind: form.kind,
@@ -66,14 +62,11 @@ export function newRecord(
     ...((stored?.refusal ?? stored?.isUnjudged) !== undefined && { isInputUnchecked: true }),
     deadlineMs: timeout === undefined ? undefined : atMs + durationArgument('timeout', timeout, 1),
     keepMs: durationArgument('keepFor', keepFor === undefined ? (parent?.keepMs ?? usual) : keepFor, 1_000),
-    isKeepUnset: keepFor === undefined || undefined,
-    ...(!keeps(world, 'kept-runs') && openRetention(form, options, parent)),
+    ...openRetention(form, options, parent),
     state: 'running',
     steps: [],
     ...newTurn(world, key),
     tags: checkedTags(tags),
-    rules: keeps(world, 'compensation-key') ? '0.1' : undefined,
-    release: starterMark(setting),
     priority: checkedPriority(priority) || undefined,
   }
   return notBeforeMs > atMs ? delayedUntil(world, record, notBeforeMs) : record
@@ -108,9 +101,9 @@ export function startingAt(record: RunRecord, atMs: number): RunRecord {
 const timeDigits = 12
 
 /** Ids in time order share their index pages. Random ones touch a page each, which PostgreSQL logs whole after each checkpoint. */
-export function generatedId(world: World, record: RunRecord): string {
+export function generatedId(record: RunRecord): string {
   const { nonce, atMs } = record
-  if (!isWorkflow(record) || keeps(world, 'ordered-ids')) return nonce
+  if (!isWorkflow(record)) return nonce
   return Math.floor(atMs).toString(16).padStart(timeDigits, '0') + nonce.slice(timeDigits)
 }
 
@@ -133,15 +126,10 @@ export function firstWake(
   return { ...wake, id: timer, delayMs: Math.max(0, dueMs - world.clock.wallMs()), isStartTimer: true }
 }
 
-/** Decides how a run's values are stored, and how its calls are checked. */
-export function runSetting({ keepDates }: World, record: RunRecord): DateSetting {
-  return { keepDates, compatibility: settingOf(record) }
-}
-
 /** A run without steps that takes this one's place, after `continueAsNew` or a restart. */
 export function successorOf(world: World, record: RunRecord): RunRecord {
-  const { kind, input, atMs, deadlineMs, keepMs, queue, run, parent, shared, rules, release } = record
-  const kept = { kind, input, atMs, deadlineMs, keepMs, queue, run, parent, shared, rules, release }
+  const { kind, input, atMs, deadlineMs, keepMs, queue, run, parent, shared } = record
+  const kept = { kind, input, atMs, deadlineMs, keepMs, queue, run, parent, shared }
   const { turn, tags, lineage, timeoutMs, priority, isKeepUnset, isKeepDefault, inheritedKeepMs } = record
   const owned = { owner: record.owner, startedBy: record.startedBy, hasOutput: record.hasOutput }
   return {

@@ -29,7 +29,7 @@ export interface StartOptions {
   readonly timeout?: Duration
   /**
    * How long the workflow's status, result and id are kept after it ends. Default: the definition's `keepFor`, or else
-   * `'1d'`, or `'7d'` with `compatibility: '0.5'`. With `'0.7'`, that default is `'90d'` for a failed or unresolved run.
+   * `'7d'`, and `'90d'` for a failed or unresolved run. For a distributed transaction it is `'1d'`.
    */
   readonly keepFor?: Duration
   /** The name of the hook that is called at each ending of this run. See `Workflow.onEnd`. Default: none. */
@@ -38,12 +38,12 @@ export interface StartOptions {
   readonly signal?: AbortSignal
 }
 
-// An interface would not be assignable to `Record<string, unknown>`, as the result of 0.6 was.
+// An interface would not be assignable to `Record<string, unknown>`.
 /** The result of `start`. */
 export type StartResult = {
   readonly id: string
   /** False if the id already had a run, so nothing was started. */
   readonly isNew: boolean
-  /** Unless `isNew`: whether that run is open or has ended. It needs `compatibility: '0.7'` or `replaceEnded`. */
+  /** Unless `isNew`: whether that run is open or has ended. */
   readonly existing?: 'open' | 'ended'
 }

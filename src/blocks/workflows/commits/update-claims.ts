@@ -43,11 +43,10 @@ export function withdrawalOf(update: QueuedUpdate, nowMs: number): RunCommit {
   }
 }
 
-/** Leads repeats of a withdrawn update to the id `next`. Callers of release 0.6 see only the error. */
+/** Leads repeats of a withdrawn update to the id `next`. */
 export function redirect(id: string, next: string, untilMs: number): RunChange[] {
-  const error = { name: 'Error', message: 'it was withdrawn after its caller gave up' }
   return [
     { do: 'receipt', id, untilMs: untilMs + spareMs },
-    { do: 'reply', id, reply: { error, next }, untilMs },
+    { do: 'reply', id, reply: { next }, untilMs },
   ]
 }

@@ -15,7 +15,7 @@ import { jsonText } from '../model/json-text.ts'
 import { Attempt, type AttemptLimits } from './attempt.ts'
 import { isLimitError, limitError, textWithin } from '../model/bugs.ts'
 import type { Execution } from './execution.ts'
-import { type AttemptFailure, overduePause, resultsTooLarge, type Verdict } from '../model/lifecycle.ts'
+import { type AttemptFailure, overduePause, type Verdict } from '../model/lifecycle.ts'
 import type { RunningStep } from './workflow-context.ts'
 import { payloadBytesMax, valueBytesMax, valueIn } from '../model/values.ts'
 import { storedError } from '../../../core/retries/stored-error.ts'
@@ -27,10 +27,16 @@ import { originOf } from './step-tags.ts'
 import { asAttempt } from '../../../core/retries/work-attempt.ts'
 import { judgeFailure, unlessFailedResponse, wishFor } from '../../../core/retries/judge-failure.ts'
 import { isClientResponse, statusIn } from '../../../core/retries/http-failure.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import type { RunChange } from '../storage/run-store.ts'
 import type { StoreChanges } from '../storage/store-changes.ts'
-import { type Attempts, isCommit, placeOf, stepKeyOf, type StepRecord } from '../model/run-record.ts'
+import {
+  type Attempts,
+  isCommit,
+  isWorkflow,
+  placeOf,
+  stepKeyOf,
+  type StepRecord,
+} from '../model/run-record.ts'
 import { countOverruns } from './overruns.ts'
 
 export interface ActivityOptions extends AttemptLimits {
@@ -159,14 +165,14 @@ export class Activity {
   /** The user's own `reject` or `retryAfter` wins, and a transaction that threw has not committed. */
   #foundNothing(error: unknown): boolean {
     if (!this.#mayFindNothing || this.#options.isAtomic || Object.keys(wishOf(error)).length > 0) return false
-    return !keeps(this.#execution.setting, 'failure-rule') && judgeFailure(error).status === 404
+    return judgeFailure(error).status === 404
   }
 
   #succeed(result: unknown): void {
     const [execution, step, work] = [this.#execution, this.#step, this.#work]
     try {
       if (work === step)
-        execution.complete(step, jsonText(this.#execution.setting, 'its result', result, payloadBytesMax))
+        execution.lifecycle.complete(step, jsonText('its result', result, payloadBytesMax, execution.dialect))
       else execution.lifecycle.complete(step, undefined, work)
     } catch (error) {
       // It has happened, so another attempt would do harm and no good.
@@ -178,10 +184,11 @@ export class Activity {
     const [execution, step, work] = [this.#execution, this.#step, this.#work]
     const { lifecycle, scheduler, definition, record, world } = execution
     // Work that must succeed has more attempts, and keeps short pauses so that it parks within minutes.
-    const isPatient = work === step && record.isFinal !== true && execution.rules.isPatient
+    const isPatient = work === step && record.isFinal !== true && isWorkflow(record)
     const usual = isPatient ? patientRetries.backoff : pauses
     const { attempts = Infinity, backoff = usual, waitMs, retryForMs = Infinity, shutOut } = this.#options
-    const refused = execution.rules.waitsWhenRefused ? refusalIn(error) : undefined
+    // The other participants of a commit hold locks, so it does not wait for a policy.
+    const refused = isWorkflow(record) ? refusalIn(error) : undefined
     const wait = refusalWait(world, refused, { maxAttempts: attempts, refusedSinceMs: work.refusedSinceMs })
     const asked = wait ?? wishFor(error)
     const ageMs = world.clock.wallMs() - step.atMs
@@ -223,21 +230,20 @@ export class Activity {
     const hint = isPatient && verdict === 'retrying' && firstFailureHint(work.attempts)
     const message = work === step ? 'a workflow step failed' : 'a workflow compensation failed'
     // The function may catch it. If it does not, the run logs the error.
-    const mayBeCaught = work.state === 'failed' && execution.rules.keepsFailures
+    const mayBeCaught = work.state === 'failed' && isWorkflow(execution.record)
     const level = verdict === 'retrying' || mayBeCaught ? 'warn' : 'error'
-    const parks = verdict === 'exhausted' && execution.rules.outlastsTrouble && work.isOverdue
+    const parks = verdict === 'exhausted' && work.isOverdue
     const parked = parks && { hint: 'the run shows as parked, and is retried until this succeeds' }
     execution.log(level, message, error, { step: step.name, attempt: work.attempts, ...hint, ...parked })
   }
 
   async #commitAtomically(): Promise<void> {
-    const { journal, scheduler, lifecycle, world, record } = this.#execution
+    const { journal, scheduler, lifecycle, world, record, dialect } = this.#execution
     const [step, work] = [this.#step, this.#work]
     for (let conflicts = 0; conflicts < conflictsMax; conflicts++) {
-      const data = journal.parts.runs.transaction(this.#execution.setting)
+      const data = journal.parts.runs.transaction()
       const value = await this.#invoke((context) => this.#options.run(context, data))
-      const result = work === step ? textWithin(this.#execution.setting, 'its result', value) : undefined
-      if (lifecycle.refusesResult(result)) throw reject(refusal('too-large', resultsTooLarge))
+      const result = work === step ? textWithin('its result', value, payloadBytesMax, dialect) : undefined
       const complete = (): (() => void) => lifecycle.complete(step, result, work)
       const more = { passenger: data, changes: this.#options.changes?.() }
       const outcome = await scheduler.busy(journal.saveWith(more, complete))
@@ -292,11 +298,10 @@ export class Activity {
       }),
       heartbeat(progress) {
         if (attempt.isOver) return
-        const textOf = execution.rules.parksAtLimits ? textWithin : jsonText
         if (progress !== undefined)
           lifecycle.noteStep(
             step,
-            { progress: textOf(execution.setting, 'progress', progress, valueBytesMax) },
+            { progress: textWithin('progress', progress, valueBytesMax, execution.dialect) },
             work,
           )
         attempt.beat(() => void execution.stopIfRollingBack([attempt]))
@@ -319,9 +324,9 @@ export class Activity {
 
   /** A lost race and the workflow's timeout ask a step to stop. A rollback waits for it, within the step's own timeout. */
   #arrangeStops(attempt: Attempt): void {
-    const { record, rules, world, scheduler, deadlineMs } = this.#execution
-    const { stopMs, timeoutMs, isRepeatable } = this.#options
-    const isAwaited = isRepeatable && !isCommit(record) && (stopMs !== 0 || rules.awaitsStops)
+    const { record, world, scheduler, deadlineMs } = this.#execution
+    const { timeoutMs, isRepeatable } = this.#options
+    const isAwaited = isRepeatable && !isCommit(record)
     const lose = (): void => {
       const reason = new AlthingError('aborted', lostRace)
       if (isAwaited && this.#step.undo !== undefined) attempt.stopping.abort(reason)
@@ -351,7 +356,7 @@ export class Activity {
     if (returned === undefined || step.undo === undefined) return
     try {
       lifecycle.noteStep(step, {
-        result: jsonText(this.#execution.setting, 'its result', returned, payloadBytesMax),
+        result: jsonText('its result', returned, payloadBytesMax, this.#execution.dialect),
       })
     } catch {
       // The compensation gets `undefined`, as after any failure.

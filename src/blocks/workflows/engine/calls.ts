@@ -57,7 +57,6 @@ interface Pending {
   renewal?: Pending | undefined
 }
 
-const maxEnclosing = 3
 const adviceForLosers = ' and was cancelled; to await it later, use Promise.race instead of workflow.race'
 
 /** Turns the calls of a saga's function into steps: found in the history, or added to it. */
@@ -87,12 +86,12 @@ export class Calls {
   }
 
   make<Result>(given: string, plan: CallPlan, original?: Pending): Promise<Result> {
-    const { journal, scheduler, replay, draws, rules } = this.#execution
+    const { journal, scheduler, replay, draws } = this.#execution
     const origin = this.#originOf(given)
     this.lastMessage = undefined
     const [name, drawn] = [replay.reach(given), draws.takeRecent()]
     const known = journal.history.get(name)
-    const isProbed = plan.kind === 'wait' && (known?.state ?? 'open') === 'open' && rules.probesWaits
+    const isProbed = plan.kind === 'wait' && (known?.state ?? 'open') === 'open'
     const pending: Pending = {
       given,
       name,
@@ -107,7 +106,7 @@ export class Calls {
     if (pending.outcome instanceof ProbedWait) this.unprobed.push(pending.outcome)
     // The function may await another step first.
     else promise.catch(() => {})
-    if (rules.sparesRaceLosers) void trackInterest(promise)
+    void trackInterest(promise)
     this.#pending.set(promise, pending)
     if (original !== undefined) original.renewal = pending
     pending.step = known
@@ -142,37 +141,16 @@ export class Calls {
   }
 
   #originOf(name: string): Pending['origin'] {
-    const { scheduler, record, rules, pass } = this.#execution
-    if (!rules.refusesNesting) return { within: this.#guessEnclosingSteps(name) }
+    const { scheduler, record, pass } = this.#execution
     const step = pass.enclosingStep()
     // The function also goes on outside its turn after `pointOfNoReturn`.
-    if (step === undefined)
-      return scheduler.isFunctionsTurn || record.isFinal === true || !this.#marksLateCall
-        ? {}
-        : { isLate: true }
-    if (record.isFinal === true || scheduler.isFunctionsTurn) return { within: [step] }
-    throw reject(limitError(refusal('invalid-argument', nestedCall(name, [step]))))
-  }
-
-  /**
-   * If a deploy removes a marked call, each replay holds its worker for a minute before it parks the run. Release 0.6
-   * parked it at once, so its runs mark only the calls that it could not replay: those beside an open step or wait.
-   */
-  get #marksLateCall(): boolean {
-    const { record, rules, pass } = this.#execution
-    if (rules.followsDeploys || pass.watchers.size > 0) return true
-    return record.steps.findLast(({ state }) => state === 'open') !== undefined
-  }
-
-  /** Older runs pay for no scopes. A call outside the function's turn probably comes from one of the running steps. */
-  #guessEnclosingSteps(name: string): string[] | undefined {
-    const { scheduler, attempts, record } = this.#execution
-    if (scheduler.isFunctionsTurn) return undefined
-    const running = [...attempts.values()].flatMap((step) => step?.name ?? []).slice(0, maxEnclosing)
-    if (running.length === 0) return undefined
-    if (record.defaults !== undefined && record.isFinal !== true)
-      this.#execution.log('warn', 'a workflow will be parked at its next replay', nestedCall(name, running))
-    return running
+    const mayBeFunction = scheduler.isFunctionsTurn || record.isFinal === true
+    if (step === undefined) return mayBeFunction ? {} : { isLate: true }
+    if (mayBeFunction) return { within: [step] }
+    const problem = nestedCall(name, [step])
+    if (record.quirks?.allowsNesting !== true) throw reject(limitError(refusal('invalid-argument', problem)))
+    this.#execution.log('warn', 'a workflow will be parked at its next replay', problem)
+    return { within: [step] }
   }
 
   race(members: Readonly<Record<string, Promise<unknown>>>, compensatesLosers: boolean): Promise<unknown> {
@@ -222,7 +200,7 @@ export class Calls {
   /** Runs in every execution that reaches the step. */
   #reach({ kind, undo, isCertain, traits }: CallPlan, step: StepRecord): void {
     const { lifecycle, compensations, mayHaveBegun } = this.#execution
-    // Version 0.1.0 did not mark the calls of a commit.
+    // A stored call of a commit may lack its mark.
     if (traits?.isBranch === true && step.isBranch !== true) lifecycle.noteStep(step, { isBranch: true })
     // That holds even if the step has a compensation now, since a deploy may have added it.
     if (mayHaveBegun && kind === 'step' && isCertain !== true) lifecycle.assumeAttempt(step)
@@ -249,7 +227,7 @@ export class Calls {
     const { lifecycle, scheduler } = execution
     const { name, plan, drawn, origin, original } = pending
     const mayGoOn = execution.goesOn()
-    // A step that is left to another worker stays out of the history, or one of 0.2 would compensate it.
+    // A step that is left to another worker stays out of the history.
     if (mayGoOn && plan.kind === 'step') execution.yields()
     const goesOn = mayGoOn && !(execution.hasYielded && known === undefined)
     // A first step may have run without a stored start, and must then be in the history.

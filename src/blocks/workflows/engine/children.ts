@@ -22,7 +22,6 @@ import { replaceRun } from '../repair/rerun.ts'
 import { choicesWithin, resumedChild, startsAfresh } from '../repair/resume.ts'
 import { isBelow, lineageOf, originOf } from './step-tags.ts'
 import { shareKeyOf } from './key-shares.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import type { RunCommit } from '../storage/run-store.ts'
 import { endText, joined } from '../commits/ending.ts'
 
@@ -71,7 +70,7 @@ export class Children {
     const { name, id } = placeOf(step.child.path)
     call.stop = signals.wait(step.child.mail, ({ value = '', error, cause }) => {
       lifecycle.moveChild(step, { state: 'ended' })
-      if (error === undefined) execution.complete(step, value)
+      if (error === undefined) lifecycle.complete(step, value)
       else lifecycle.failChild(step, { ...execution.failureOf(`${name} ${id} ${error}`), cause })
       call.finish()
       for (const [check, path] of this.#checks) if (path === step.child?.path) check()
@@ -153,7 +152,7 @@ export class Children {
       if (typeof result === 'object') return 'checkInMs' in result ? result : this.#join(step, result)
       lifecycle.moveChild(step, { state: result === undefined ? 'started' : 'ended' })
       if (result === undefined) return
-      if (step.state === 'open') execution.complete(step, result)
+      if (step.state === 'open') lifecycle.complete(step, result)
       else lifecycle.noteStep(step, { result })
     } catch (error) {
       if (!isAlthingError(error, 'conflict')) throw error
@@ -191,7 +190,7 @@ export class Children {
     }
     const { name, id } = placeOf((step.child as Child).path)
     lifecycle.joinChild(step)
-    if (other.state === 'completed') return execution.complete(step, other.result ?? '')
+    if (other.state === 'completed') return void lifecycle.complete(step, other.result ?? '')
     lifecycle.failChild(step, {
       ...execution.failureOf(`${name} ${id} ${endText(other)}`),
       cause: other.cause,
@@ -210,7 +209,7 @@ export class Children {
     // After a restore, a run repeats its children with the same keys. After a resume, those may have been compensated.
     const { isScheduled, resumed } = this.#execution.record
     const first =
-      (isScheduled ?? this.#execution.rules.keepsPeriods) && resumed === undefined
+      resumed === undefined
         ? { ...record, isScheduled, nonce: digestOf(mail).slice(0, record.nonce.length) }
         : record
     if (await parts.runs.commit(joined(startOf(parts, path, first), guards))) return undefined
@@ -222,9 +221,8 @@ export class Children {
     if (isReplaced && !hasEnded(other)) return { checkInMs: idCheckMs }
     const { name, id } = placeOf(path)
     if (other.parent?.mail !== mail && !isReplaced) {
-      const { rules, record: parent } = this.#execution
       // A run that joined itself or an ancestor would wait for ever.
-      if (rules.joinsChildren && !isBelow(parent, step, other)) return other
+      if (!isBelow(this.#execution.record, step, other)) return other
       throw refusal('conflict', `the id ${id} is taken by another ${name}`)
     }
     if (!isReplaced && (!hasEnded(other) || other.state === 'completed')) return other.result
@@ -237,15 +235,9 @@ export class Children {
   }
 
   /** A restart, retry or resume runs its step again, so the new child may take its id. */
-  #isFormerChild(step: StepRecord, { parent, lineage, state, reason }: RunRecord): boolean {
+  #isFormerChild(step: StepRecord, { parent, lineage }: RunRecord): boolean {
     if (step.replaces !== undefined && parent?.mail === step.replaces) return true
-    const { record, rules, world } = this.#execution
-    if (record.resumed === undefined && !rules.restartsChildren) {
-      // A terminated child may have done its work, and a cancellation is somebody's decision. Only a retry of this step overrides those.
-      const wasStopped = step.attempts === 1 && (reason === 'terminated' || reason === 'cancelled')
-      if (state === 'completed' || wasStopped || keeps(world, 'failed-child-ids')) return false
-    }
-    return originOf(record, step).isForgotten(lineage?.join('>') ?? '')
+    return originOf(this.#execution.record, step).isForgotten(lineage?.join('>') ?? '')
   }
 
   /** An operator's retry starts another child, under another key. */

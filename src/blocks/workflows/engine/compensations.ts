@@ -65,7 +65,7 @@ export class Compensations {
   /** A later replay may find the compensation, once a bad deploy has been rolled back. */
   #awaitCode(step: StepRecord): Promise<never> {
     const { record, lifecycle, scheduler, world } = this.#execution
-    if (!this.#execution.rules.retriesParked || record.state === 'running') lifecycle.park(missingCode, step)
+    if (!isWorkflow(record) || record.state === 'running') lifecycle.park(missingCode, step)
     else {
       if (step.undo?.error !== missingCode)
         this.#execution.log('error', 'the rollback of a workflow is parked', missingCode, { step: step.name })

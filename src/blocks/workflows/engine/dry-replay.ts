@@ -2,7 +2,6 @@ import type { DryReplay } from '../../../core/block/dry-start.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import type { RunRecord } from '../model/run-record.ts'
-import { unknownSettingOf } from '../model/run-rules.ts'
 import { unstoredRun } from '../storage/run-store.ts'
 import { Journal } from './journal.ts'
 import { type WorkflowDefinition, WorkflowRun } from './workflow-run.ts'
@@ -11,8 +10,8 @@ import { type WorkflowDefinition, WorkflowRun } from './workflow-run.ts'
 export function dryReplayOf(world: World, definition: WorkflowDefinition): DryReplay {
   return async (path, given, signal) => {
     const record = given as RunRecord
-    const setting = unknownSettingOf(record)
-    if (setting !== undefined) return { problem: `it needs Althing ${setting} or later` }
+    const version = record.quirks?.neededVersion
+    if (version !== undefined) return { problem: `it needs Althing ${version} or later` }
     const [wasUnchecked, isNew] = [record.isInputUnchecked, record.steps.length === 0]
     const run = new WorkflowRun(new Journal({ world } as RunParts, unstoredRun(path, record)), definition)
     const problem = await run.check(signal)
@@ -21,7 +20,7 @@ export function dryReplayOf(world: World, definition: WorkflowDefinition): DryRe
     const warning =
       record.isInputUnchecked === wasUnchecked
         ? undefined
-        : "the schema refuses the stored input, but a run from before compatibility '0.7' goes on with it"
+        : 'the schema refuses the stored input, but this run began without that check and goes on with it'
     const change = run.stateChange
     if (change === undefined) return { problem: problem ?? failure, warning }
     return { problem, warning: `the replay changes the stored ${change.field}`, detail: change.values }

@@ -1,7 +1,6 @@
 import { stackOf } from '../../../core/base/error-text.ts'
 import { failureText } from '../../../core/base/failure-text.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
-import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
+import { AlthingError } from '../../../core/contracts/errors.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { Attempt } from './attempt.ts'
@@ -12,16 +11,20 @@ import { Draws } from './draws.ts'
 import { FunctionPass } from './function-pass.ts'
 import { FunctionTurns } from './function-turns.ts'
 import type { Journal } from './journal.ts'
-import { type Lifecycle, resultsTooLarge } from '../model/lifecycle.ts'
+import type { Lifecycle } from '../model/lifecycle.ts'
 import { SignalWaits } from './signal-waits.ts'
 import { Replay } from './replay.ts'
-import { deadlineOf, isCommit, type RunRecord, type StepRecord } from '../model/run-record.ts'
+import {
+  deadlineOf,
+  isCommit,
+  isWorkflow,
+  logFieldsOf,
+  type RunRecord,
+  type StepRecord,
+} from '../model/run-record.ts'
 import type { WorkflowDefinition } from './workflow-run.ts'
 import { Scheduler } from './scheduler.ts'
-import { runSetting } from '../commits/run-start.ts'
-import type { DateSetting } from '../../../core/contracts/values.ts'
-import { type RunRules, rulesOf } from '../model/run-rules.ts'
-import { logFieldsOf } from '../model/run-word.ts'
+import type { ValueDialect } from '../../../core/contracts/values.ts'
 
 const errorCharsMax = 300
 const stackCharsMax = 2_000
@@ -33,10 +36,10 @@ export class Execution {
   readonly record: RunRecord
   readonly lifecycle: Lifecycle
   readonly definition: WorkflowDefinition
-  readonly setting: DateSetting
-  readonly rules: RunRules
+  /** For results and the published state. Absent for the usual one. */
+  readonly dialect: ValueDialect | undefined
   readonly abortsOnCancel: boolean
-  readonly turns: FunctionTurns | undefined
+  readonly turns: FunctionTurns
   readonly pass: FunctionPass
   readonly replay: Replay
   readonly calls: Calls
@@ -62,14 +65,14 @@ export class Execution {
     this.record = journal.record
     this.lifecycle = journal.lifecycle
     this.definition = definition
-    this.setting = runSetting(this.world, this.record)
-    this.rules = rulesOf(this.record)
-    this.abortsOnCancel = definition.abortOnCancel ?? this.rules.abortsOnCancel
-    this.turns = this.rules.hasOwnTurns ? new FunctionTurns(this.world, journal.path) : undefined
+    this.dialect = this.record.quirks?.valueDialect
+    this.abortsOnCancel = definition.abortOnCancel ?? isWorkflow(this.record)
+    this.turns = new FunctionTurns(this.world, journal.path)
     this.pass = new FunctionPass(this)
     this.replay = new Replay(journal, definition.isChecked, () => {
-      // A late call may be the function's last sign. An older run may still be on its way to an unmarked step.
-      if (this.rules.followsDeploys || this.pass.watchers.size > 0) this.scheduler.notify()
+      // A late call may be the function's last sign. But without marks, it may still be on its way to a step.
+      if (this.record.quirks?.hasUnmarkedLateCalls !== true || this.pass.watchers.size > 0)
+        this.scheduler.notify()
     })
     this.calls = new Calls(this)
     this.signals = new SignalWaits(this)
@@ -89,7 +92,7 @@ export class Execution {
     const { parts, path, record } = this.journal
     if (this.pass.spoiled > 0) return (this.hasYielded = true)
     if (this.world.shifts?.isShort === true && !isCommit(record)) return (this.hasYielded = true)
-    if (parts.jobs.isDraining?.(record.queue) !== true || keeps(this.world, 'saga-drain')) return false
+    if (parts.jobs.isDraining?.(record.queue) !== true) return false
     if (isCommit(record) || parts.awaited.has(path) || parts.isInMemory) return false
     return (this.hasYielded = true)
   }
@@ -104,12 +107,6 @@ export class Execution {
   handTo(queue: string): Promise<never> {
     this.handedTo = queue
     return this.scheduler.halt()
-  }
-
-  /** Ends a step with its result as JSON text. */
-  complete(step: StepRecord, result: string): void {
-    if (this.lifecycle.refusesResult(result)) this.refuse(step, refusal('too-large', resultsTooLarge))
-    else this.lifecycle.complete(step, result)
   }
 
   refuse(step: StepRecord, error: unknown): void {
@@ -144,7 +141,7 @@ export class Execution {
   }
 
   log(level: 'warn' | 'error', message: string, error: unknown, place: object = {}): void {
-    const fields = { ...logFieldsOf(this.world, this.journal.path), ...place }
+    const fields = { ...logFieldsOf(this.journal.path), ...place }
     if (!this.isDry) logUserError(this.world, level, message, error, fields)
   }
 }

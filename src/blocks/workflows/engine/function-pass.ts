@@ -3,6 +3,7 @@ import { Ambient } from '../../../core/base/ambient.ts'
 import { digestOf } from '../../../core/block/digest.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { untilAborted } from '../../../core/contracts/waiting.ts'
+import { patientRetries } from '../../../core/retries/retry-policy.ts'
 import { jsonText } from '../model/json-text.ts'
 import { parkedReason } from '../model/lifecycle.ts'
 import type { Execution } from './execution.ts'
@@ -62,7 +63,7 @@ export class FunctionPass {
   /** `isLeaf`: the code is Althing's, and calls no workflow. Before Node.js 24, a scope slows every promise. */
   inStep(step: string, isLeaf: boolean, run: () => unknown): unknown {
     this.hasRunSteps ||= !isLeaf
-    const scoped = isLeaf || !this.#execution.rules.refusesNesting ? run : () => this.#within({ step }, run)
+    const scoped = isLeaf ? run : () => this.#within({ step }, run)
     return this.watchers.size === 0 ? scoped() : this.#watched(scoped, isLeaf)
   }
 
@@ -93,7 +94,7 @@ export class FunctionPass {
   /** The value, or what `JSON.stringify` makes of it if a step could not store it. */
   storable(value: unknown): unknown {
     try {
-      jsonText(this.#execution.setting, 'result', value, Infinity)
+      jsonText('result', value, Infinity, this.#execution.dialect)
       return value
     } catch {
       return JSON.parse(JSON.stringify(value) ?? 'null')
@@ -120,7 +121,7 @@ export class FunctionPass {
 
   /** The limit for a step that must not be retried without end. */
   get attempts(): number {
-    return this.#execution.definition.defaults?.attempts ?? this.#execution.rules.stepAttempts
+    return this.#execution.definition.defaults?.attempts ?? patientRetries.attempts
   }
 
   /** The W3C `traceparent` that the spans of all passes share. It is stored with the next commit. */
@@ -157,9 +158,9 @@ export class FunctionPass {
     return step && this.#failure && { state: 'retrying', ...this.#failure, retryAtMs: step.dueMs }
   }
 
-  /** A run keeps the rule that it began with, since its history depends on it. */
+  /** Whether tools and models from the AI SDK's `prepareCall` are steps. The run's history depends on it. */
   get findsLateTools(): boolean {
-    return this.#execution.rules.findsLateTools
+    return this.#execution.record.quirks?.skipsLateTools !== true
   }
 
   async #watched(run: () => unknown, isLeaf: boolean): Promise<unknown> {

@@ -17,8 +17,7 @@ import { Lifecycle } from '../model/lifecycle.ts'
 import { startNextRun } from './next-run.ts'
 import { RunInbox, updatePrefix } from '../commits/run-inbox.ts'
 import type { RunParts } from '../commits/run-parts.ts'
-import { type CancelReason, type RunRecord, type UnresolvedEffect } from '../model/run-record.ts'
-import { isFailure, rulesOf } from '../model/run-rules.ts'
+import { type CancelReason, isFailure, type RunRecord, type UnresolvedEffect } from '../model/run-record.ts'
 import { keepPeriod, nextPeriodOf } from '../commits/periods.ts'
 import { alarmingOf, warnOfUnresolved, withUnreadSignal } from '../model/unresolved.ts'
 import { countWorkflow } from '../commits/workflow-trace.ts'
@@ -214,14 +213,14 @@ export class Journal {
       const next: RunRecord = {
         ...nextPeriodOf(parts.world, record, input),
         unresolved: alarming.length > 0 ? alarming : undefined,
-        // Signals in the form of 0.1 stay, and the new run must know which of them were taken.
+        // Named signals stay, and the new run must know which of them were taken.
         takenSignals: inbox.reader.named.size > 0 ? record.takenSignals : undefined,
       }
       const wake = { queue: record.queue, path, id: parts.jobs.newId(), priority: record.priority }
       // The next run carries the unresolved effects, so they need not keep this one for longer.
       const ended = { ...record, ...this.lifecycle.end({ state: 'completed' }), keepMs: record.keepMs }
       const keep = () => keepPeriod(parts.runs, { path, record: ended }, this.job.fence)
-      const changes = rulesOf(next).keepsPeriods ? await this.throughOutage(keep) : []
+      const changes = await this.throughOutage(keep)
       const outcome = await this.#commit({ do: 'continue', run, record: next }, { wake, changes })
       if (outcome === 'refused') throw staleToken(this.job.fence)
       if (outcome === 'cancelled') return await this.#store()

@@ -1,4 +1,4 @@
-// A run that a newer release began may follow rows that this one lacks. Its job goes back for a newer worker.
+// A run that a newer Althing began may depend on behaviour that this one lacks. Its job goes back for a newer worker.
 import { digestOf } from '../../../core/block/digest.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { LeftToOthers } from '../storage/run-jobs.ts'
@@ -10,6 +10,7 @@ import type { RunSearch } from '../storage/run-search.ts'
 export interface LeftRun {
   readonly name: string
   readonly id: string
+  /** The version of Althing that it needs. */
   readonly setting: string
   readonly atMs: number
 }
@@ -30,7 +31,7 @@ export class LeftRuns {
   async leave(path: string, setting: string): Promise<never> {
     const { runs, world } = this.#parts
     const [{ name, id }, atMs] = [placeOf(path), world.clock.wallMs()]
-    const message = `a workflow was begun with compatibility '${setting}'; leaving it to a worker of that release`
+    const message = `a workflow needs Althing ${setting} or later; leaving it to a newer worker`
     if (atMs >= (this.#reportedMs.get(name) ?? -Infinity) + reportEveryMs) {
       this.#reportedMs.set(name, atMs)
       world.logger.log('warn', message, { workflow: name, id })

@@ -9,20 +9,14 @@ import type { RunRecord, StepRecord } from '../model/run-record.ts'
 const searchedMax = 64
 
 /** Rejects while another workflow holds the lock. */
-export async function takeLock(
-  journal: Journal,
-  key: string,
-  attempt: number,
-  failCycles: boolean,
-): Promise<Fence> {
+export async function takeLock(journal: Journal, key: string, attempt: number): Promise<Fence> {
   const { parts, path, job } = journal
   const lock = await parts.runs.lock(key, path, job.fence)
   if (lock?.holder === path) return { key, token: lock.token }
   const held = `the lock is held by ${decodeURIComponent(lock?.holder ?? 'nobody')}`
   const cycle = attempt > 1 && (await deadlockOf(journal, key))
   const error = new Error(cycle ? `${held}, in a deadlock: ${cycle}` : held)
-  // Someone may still cancel another workflow of the cycle.
-  throw cycle && failCycles ? reject(error) : error
+  throw cycle ? reject(error) : error
 }
 
 /**

@@ -5,7 +5,6 @@ import { RunInbox } from '../commits/run-inbox.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { startAfter } from '../commits/periods.ts'
 import { hasEnded } from '../model/run-record.ts'
-import { rulesOf } from '../model/run-rules.ts'
 import { startingAt } from '../commits/run-start.ts'
 
 /** Stores the record with its first signal, unless its id is running. */
@@ -16,7 +15,7 @@ export async function startWithSignal(
   [id, { signal, value }]: InboxEntry,
 ): Promise<RunCommit> {
   const start: RunCommit =
-    ended !== undefined && rulesOf(ended.record).keepsPeriods
+    ended !== undefined
       ? await startAfter(runs, ended, record)
       : { expect: [{ is: 'not-open', path }], changes: [{ do: 'start', path, record, replacesEnded: true }] }
   return joined(start, { changes: [{ do: 'send', path, id, signal: { signal, value, hasStarted: true } }] })

@@ -3,8 +3,6 @@ import { checkedName } from '../../../core/block/names.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { Journal } from './journal.ts'
 import { expectedRange, type RunRecord, type StepRecord } from '../model/run-record.ts'
-import { rulesOf } from '../model/run-rules.ts'
-import { runWord } from '../model/run-word.ts'
 
 export const stepsMax = 20_000
 export const pointOfNoReturn = 'pointOfNoReturn'
@@ -139,7 +137,7 @@ export class Replay {
     return unique
   }
 
-  /** Whether version 0.2 refused this wait (it was in the past, or had lost a race), and the function caught the error and went on. */
+  /** Whether the history goes on without this wait. It was then refused, for being in the past or for having lost a race. */
   wasPassedOver(name: string): boolean {
     if (this.#journal.lifecycle.earlierBug?.isPastWait === true) return false
     return !this.isOver && this.#journal.history.get(this.#nextName(name)[0]) === undefined
@@ -172,9 +170,7 @@ export class Replay {
         this.#journal.lifecycle.noteStep(step, { drawn })
         break
       }
-      const { record, parts } = this.#journal
-      const context = record.defaults === undefined ? runWord(parts.world) : 'workflow'
-      this.#misfit ??= `${context}.${call}() would give other values, since the code calls it more or less often before "${step.name}"`
+      this.#misfit ??= `workflow.${call}() would give other values, since the code calls it more or less often before "${step.name}"`
       return false
     }
     this.#missing.delete(step)
@@ -229,7 +225,7 @@ export class Replay {
     if (known !== undefined) return earlierCalls >= (known[2] ?? 0)
     const isPassed = this.#lacksNewest || record.state !== 'running'
     if (isPassed && !this.unpatched.has(name)) this.unpatched.set(name, this.#reached.size)
-    if (isPassed || (earlierCalls > 0 && !rulesOf(record).followsDeploys)) return false
+    if (isPassed) return false
     if (patches.length === patchesMax)
       throw refusal(
         'too-large',

@@ -36,11 +36,11 @@ import type {
 import { payloadBytesMax, valueBytesMax, valueIn } from '../model/values.ts'
 import { workflowForms } from '../commits/run-start.ts'
 import { SqlSteps } from '../sql/sql-steps.ts'
+import { patientRetries } from '../../../core/retries/retry-policy.ts'
 import { storedError } from '../../../core/retries/stored-error.ts'
-import { checkOptionNames } from '../../../core/contracts/call-options.ts'
 import { pointOfNoReturn } from './replay.ts'
 import { lockKeyOf, type RunChange, type UpdateReply } from '../storage/run-store.ts'
-import { placeOf, type RunRecord, stepKeyOf } from '../model/run-record.ts'
+import { isWorkflow, placeOf, type RunRecord, stepKeyOf } from '../model/run-record.ts'
 import { StateDrift } from './state-drift.ts'
 import { type IssuedToken, newToken, TokenWaits } from './tokens.ts'
 import type { ReceivedUpdate } from './updates.ts'
@@ -88,7 +88,7 @@ export class RunContext implements WorkflowContext {
     assertKnownOptions({ ...options, isBranch: undefined }, stepOptions)
     name = this.#execution.replay.recordedName(name, options.formerly)
     const limits = this.#limitsOf(options)
-    const stopMs = durationArgument('stopTimeout', stopTimeout ?? this.#defaultStopMs(limits.timeoutMs))
+    const stopMs = durationArgument('stopTimeout', stopTimeout ?? defaultStopMs(limits.timeoutMs))
     const timeoutMs = limits.timeoutMs === Infinity ? stepTimeoutMs : limits.timeoutMs
     const undo = this.#undoOf(options, { stopMs, timeoutMs, backoff: limits.backoff })
     const retryForMs = retryFor === undefined ? undefined : durationArgument('retryFor', retryFor)
@@ -127,7 +127,7 @@ export class RunContext implements WorkflowContext {
     const { id, key, tags, timeout = definition.defaults?.childTimeoutMs } = options
     return calls.make(name, {
       kind: 'child',
-      undo: this.#undoOf(options, { timeoutMs: stepTimeoutMs, stopMs: this.#defaultStopMs(stepTimeoutMs) }),
+      undo: this.#undoOf(options, { timeoutMs: stepTimeoutMs, stopMs: defaultStopMs(stepTimeoutMs) }),
       begin: (call) => children.run(call, { name: workflow.name, form, input, id, key, tags, timeout }),
     })
   }
@@ -161,7 +161,7 @@ export class RunContext implements WorkflowContext {
       return {
         value: value as Value,
         reply: (result) =>
-          send({ value: jsonText(this.#execution.setting, 'the reply', result, valueBytesMax) }),
+          send({ value: jsonText('the reply', result, valueBytesMax, this.#execution.dialect) }),
         reject: (error) => send({ error: storedError(error) }),
       }
     })
@@ -187,7 +187,7 @@ export class RunContext implements WorkflowContext {
     return this.#activity(`reply to ${name}`, work, undefined, { isInternal: true })
   }
 
-  /** A time that has passed is due at once. Earlier versions threw, and a workflow that has caught that error must replay. */
+  /** A time that has passed is due at once. But a history that has gone on without the wait gets an error again. */
   #waitMs(name: string, field: string, duration: Duration): number {
     const isPast = typeof duration === 'number' && duration < 0
     const hasThrown = isPast && this.#execution.replay.wasPassedOver(name)
@@ -215,7 +215,7 @@ export class RunContext implements WorkflowContext {
         const { step, interest } = call
         lifecycle.startTimer(step, forMs)
         const onSignal = ({ value = '' }): void => {
-          this.#execution.complete(step, value)
+          lifecycle.complete(step, value)
           call.finish()
         }
         const onDue = (): void => {
@@ -249,16 +249,14 @@ export class RunContext implements WorkflowContext {
       execution.calls.lastMessage = undefined
       execution.lifecycle.passPointOfNoReturn()
       await execution.scheduler.save()
-      if (execution.turns) await execution.scheduler.busy(execution.turns.next())
-      execution.turns?.enter()
+      await execution.scheduler.busy(execution.turns.next())
+      execution.turns.enter()
     }
     if (!execution.goesOn()) await execution.scheduler.halt()
   }
 
   lock(name: string, options: Parameters<WorkflowContext['lock']>[1] = {}): Promise<Fence> {
-    assertKnownOptions(options, ['waitTimeout', 'failCycles'])
-    const { failCycles = this.#execution.rules.failsCycles } = options
-    if (typeof failCycles !== 'boolean') throw invalidArgument('failCycles', failCycles, 'true or false')
+    assertKnownOptions(options, ['waitTimeout'])
     const key = lockKeyOf(name)
     const waitMs = this.#waitMs(`lock ${name}`, 'waitTimeout', options.waitTimeout ?? '30s')
     const { lifecycle, journal, record } = this.#execution
@@ -266,13 +264,13 @@ export class RunContext implements WorkflowContext {
     if (locks.size > locksMax)
       return Promise.reject(refusal('too-large', `a workflow may hold at most ${locksMax} locks`))
     lifecycle.note({ locks: [...locks] })
-    const run = ({ attempt }: StepContext): Promise<Fence> => takeLock(journal, key, attempt, failCycles)
+    const run = ({ attempt }: StepContext): Promise<Fence> => takeLock(journal, key, attempt)
     const work = { run, waitMs, timeoutMs: pauses.maxMs, backoff: { ...pauses, maxMs: 1_000 } }
     return this.#activity(`lock ${name}`, work, undefined, { lock: { key, waitMs } })
   }
 
   continueAsNew(input?: unknown): Promise<never> {
-    this.nextInput = inputText(this.#execution.setting, 'input', checkLoss('input', input), payloadBytesMax)
+    this.nextInput = inputText('input', checkLoss('input', input), payloadBytesMax)
     return this.#execution.scheduler.halt()
   }
 
@@ -281,8 +279,8 @@ export class RunContext implements WorkflowContext {
   }
 
   setState(value: unknown): void {
-    const { attempts, lifecycle, record, calls } = this.#execution
-    const state = inputText(this.#execution.setting, 'state', checkLoss('state', value), valueBytesMax)
+    const { attempts, lifecycle, record, calls, dialect } = this.#execution
+    const state = inputText('state', checkLoss('state', value), valueBytesMax, dialect)
     if (!calls.hasAdvanced) this.drift.see(state)
     if (!this.#isReplaying) lifecycle.note({ isSharedByStep: attempts.size > 0 || undefined })
     else if (record.isSharedByStep === true) return
@@ -326,11 +324,6 @@ export class RunContext implements WorkflowContext {
 
   handTo(queue: string): Promise<never> {
     return this.#execution.handTo(queue)
-  }
-
-  #defaultStopMs(timeoutMs: number): number {
-    if (!this.#execution.rules.awaitsStops) return 0
-    return Math.min(stopTimeouts.maxMs, Math.max(stopTimeouts.minMs, timeoutMs))
   }
 
   #activity<Result>(
@@ -385,7 +378,7 @@ export class RunContext implements WorkflowContext {
           context.signal,
           (connection) => run(connection, context),
           settings,
-          this.#execution.setting,
+          this.#execution.dialect,
         ),
       shutOut: ({ key, signal }) => steps.shutOut(key, { ...settings, signal }),
     }
@@ -402,27 +395,29 @@ export class RunContext implements WorkflowContext {
     return [work, undo]
   }
 
-  /** The step's own options win over those of the definition, and those over the run's setting. */
+  /** The step's own options win over those of the definition. */
   #limitsOf({
     attempts,
     backoff,
     timeout,
     heartbeatTimeout,
   }: Omit<WorkflowStepOptions, 'compensate'>): Limits {
-    const { definition, setting, rules } = this.#execution
-    const { defaults = {} } = definition
+    const { defaults = {} } = this.#execution.definition
     const heartbeatMs =
       heartbeatTimeout === undefined ? undefined : durationArgument('heartbeatTimeout', heartbeatTimeout, 1)
     const isUnlimited = timeout === undefined && heartbeatMs !== undefined
-    checkOptionNames(backoff, ['first', 'max', 'most'])
     return {
       timeoutMs: isUnlimited
         ? Infinity
         : durationArgument('timeout', timeout ?? defaults.stepTimeoutMs ?? stepTimeoutMs),
       heartbeatMs,
       backoff: backoff === undefined ? defaults.backoff : backoffFrom(backoff),
-      attempts: wholeNumber('attempts', attempts ?? defaults.attempts ?? rules.stepAttempts, 1, 1e6),
-      isOpenEnded: rules.outlastsTrouble && (attempts ?? defaults.attempts) === undefined,
+      attempts: wholeNumber('attempts', attempts ?? defaults.attempts ?? patientRetries.attempts, 1, 1e6),
+      isOpenEnded: isWorkflow(this.record) && (attempts ?? defaults.attempts) === undefined,
     }
   }
+}
+
+function defaultStopMs(timeoutMs: number): number {
+  return Math.min(stopTimeouts.maxMs, Math.max(stopTimeouts.minMs, timeoutMs))
 }

@@ -45,9 +45,7 @@ import {
   queueOf,
   type RunRecord,
 } from '../model/run-record.ts'
-import { unknownSettingOf } from '../model/run-rules.ts'
 import { startOf } from '../commits/run-start.ts'
-import { runWord } from '../model/run-word.ts'
 import { lacksTurn, queueAgain, turnCheckPrefix } from './turns.ts'
 
 export interface RunPlace {
@@ -119,7 +117,7 @@ export class RunDriver {
       // The workflow `a/b` shares its queue with the step `b` of the choreography `a`.
       if (!ownPaths.some((own) => job.data.startsWith(own)))
         throw new Error(
-          `the job belongs to another ${runWord(this.parts.world)} whose name maps to the same queue, so this worker cannot run it`,
+          'the job belongs to another workflow whose name maps to the same queue, so this worker cannot run it',
         )
       const fresh = this.#fresh.get(job.data)
       job.slots = lent
@@ -284,8 +282,9 @@ export class RunDriver {
     const { head, cancel } = start
     if (head === undefined && start.hasInbox) return await startNextRun(this.parts, path)
     if (head === undefined) return void this.#cache.take(path)
-    const [stored, setting] = [head.record, unknownSettingOf(head.record)]
-    if (setting !== undefined) return await this.#left.leave(path, setting)
+    const stored = head.record
+    const neededVersion = stored.quirks?.neededVersion
+    if (neededVersion !== undefined) return await this.#left.leave(path, neededVersion)
     if (isDelayed(stored) && cancel === undefined) {
       if (!(await releaseIfDue(this.parts, job, head))) await this.#resume(job, queue, definition, shares)
       return

@@ -1,6 +1,5 @@
 // A run's live output follows its record (docs/decisions/0148-output-follows-its-run.md).
 import { followRun, type FollowsRun, type RunOutput, type RunState } from '../../../core/block/run-output.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { RunJob } from '../storage/run-jobs.ts'
 import type { RunParts } from '../commits/run-parts.ts'
@@ -11,20 +10,19 @@ type Task = (job: RunJob) => Promise<void>
 
 /** Makes the stream match the run before and after each task. A crash repeats the task's job, and so this too. */
 export function withOutput(
-  { runs, world }: RunParts,
+  { runs }: RunParts,
   output: ((id: string) => RunOutput) | undefined,
   task: Task,
 ): Task {
   if (output === undefined) return task
   const allowed = 'a function that returns a live stream, such as (id) => althing.bus.live(id)'
   if (typeof output !== 'function') throw invalidArgument('output', output, allowed)
-  const lasts = !keeps(world, 'lasting-output')
   const match = async (path: string): Promise<void> => {
     const stream: RunOutput & Partial<FollowsRun> = output(placeOf(path).id)
     if (stream?.[followRun] === undefined) throw invalidArgument('output', stream, allowed)
     await stream[followRun](async () => {
       const { record } = (await runs.head(path)) ?? {}
-      return record && { ...stateOf(record), keepMs: lasts ? record.keepMs : undefined }
+      return record && { ...stateOf(record), keepMs: record.keepMs }
     })
   }
   return async (job) => {

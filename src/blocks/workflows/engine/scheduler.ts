@@ -93,7 +93,7 @@ export class Scheduler {
     const { timers, clock } = world
     for (;;) {
       // By the next turn of the loop, each branch has reached its next step.
-      await (turns?.next() ?? new Promise<void>((resolve) => timers.immediate(resolve)))
+      await turns.next()
       if (calls.unprobed.length > 0) await calls.probeWaits()
       this.throwIfOver()
       this.isFunctionsTurn = false
@@ -161,13 +161,10 @@ export class Scheduler {
 
   /** Has `run` give the function an outcome. Those with a recorded order come first. */
   deliver(order: number | undefined, run: () => void): void {
-    const { attempts, turns } = this.#execution
-    const isDue = this.isAtRest && order === undefined && attempts.size === 0 && turns === undefined
     const place = this.#reserved.get(order)
     if (place === undefined) this.#outcomes.push({ rank: order ?? Infinity, sequence: this.#sequence++, run })
     else place.run = run
     this.#reserved.delete(order)
-    if (isDue) this.#giveOutcome()
     this.notify()
   }
 
@@ -242,7 +239,7 @@ export class Scheduler {
   #giveOutcome(): boolean {
     if (!this.#hasOutcome) return false
     this.isFunctionsTurn = true
-    this.#execution.turns?.enter()
+    this.#execution.turns.enter()
     this.#outcomes.pop()?.run?.()
     return true
   }

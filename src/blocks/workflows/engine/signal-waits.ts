@@ -109,8 +109,8 @@ export class SignalWaits {
   }
 
   #hasExpired({ untilMs }: StoredSignal): boolean {
-    const { rules, world } = this.#execution
-    return untilMs !== undefined && rules.dropsFailedUpdates && world.clock.wallMs() > untilMs + updateGraceMs
+    const { world } = this.#execution
+    return untilMs !== undefined && world.clock.wallMs() > untilMs + updateGraceMs
   }
 
   /** An expired update is withdrawn in its caller's place, unless an earlier task has claimed it. */
@@ -138,8 +138,8 @@ export class SignalWaits {
 
   /** The answer to a step may come before the step's own result, and so before the wait that it is meant for. */
   #spares(loser: Waiter): boolean {
-    const { calls, rules } = this.#execution
-    if (!rules.probesWaits || !calls.awaitsStep) return false
+    const { calls } = this.#execution
+    if (!calls.awaitsStep) return false
     return calls.outcomes - (loser.sparedAt ??= calls.outcomes) < maxSparedOutcomes
   }
 

@@ -1,5 +1,4 @@
 import { digestOf } from '../../../core/block/digest.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { needsResume, noteLateSignal } from '../repair/late-requests.ts'
@@ -11,8 +10,7 @@ import { startWithSignal } from './next-run.ts'
 import { withoutTurn } from './turns.ts'
 import { updatePrefix } from '../commits/run-inbox.ts'
 import type { RunParts } from '../commits/run-parts.ts'
-import { hasEnded, placeOf, type RunRecord, unknownRun } from '../model/run-record.ts'
-import { awaitsRepair, rulesOf } from '../model/run-rules.ts'
+import { awaitsRepair, hasEnded, placeOf, type RunRecord, unknownRun } from '../model/run-record.ts'
 import { dayMs, takeStagedStart } from './staged-start.ts'
 
 export interface Signal {
@@ -77,7 +75,6 @@ export async function sendSignal(
       head?.record === record
         ? await toOpenRun(parts, head, recipient, signal, options)
         : await toNewRun(parts, path, recipient, signal, options)
-    if (commit === 'duplicate') return commit
     const fromMs = Math.max(parts.world.clock.wallMs(), signal.keptFromMs ?? 0)
     const untilMs = fromMs + Math.max(record.keepMs, signal.isStaged ? dayMs : 0)
     const receipt: RunCommit =
@@ -89,27 +86,15 @@ export async function sendSignal(
 }
 
 async function toOpenRun(
-  { runs, jobs, world }: RunParts,
+  { jobs }: RunParts,
   run: RunHead,
   { inbox }: Recipient,
   signal: Signal,
   options?: CallOptions,
-): Promise<RunCommit | 'duplicate'> {
-  const [{ path, record }, { name, value, key, start, untilMs }] = [run, signal]
+): Promise<RunCommit> {
+  const [{ path, record }, { name, value, start, untilMs }] = [run, signal]
   const wake = { queue: record.queue, path, id: jobs.newId(), priority: record.priority }
-  const isPlain = (key ?? start) === undefined
-  const isOncePerName = isPlain && keeps(world, 'repeated-signal')
-  if (isOncePerName) {
-    const step = (await runs.load(run, options))?.record.steps.find((each) => each.name === name)
-    if (inbox.named.has(name) || (step !== undefined && step.state !== 'open')) return 'duplicate'
-  }
-  // Until a newer worker has driven the run, one of version 0.1.0 may do so. It reads only named signals.
-  const mayBeOld = isOncePerName || (isPlain && !inbox.isQueued && record.checkedFrom === undefined)
-  if (mayBeOld && value.length < inbox.namedRoom && !inbox.named.has(name))
-    return { expect: [{ is: 'unchanged', run }], changes: [{ do: 'send-named', inbox, name, value }], wake }
   await assertRoom(path, inbox, signal, options)
-  // If the sender or the running workflow follows 0.2, a signal that stays unread starts no further run.
-  const passesStartOn = rulesOf(record).passesStartsOn && !keeps(world, 'unread-start')
   const id = `signal-${wake.id}`
   return {
     // Its steps may go on meanwhile: a busy workflow must not starve its senders.
@@ -119,12 +104,7 @@ async function toOpenRun(
         do: 'send',
         path,
         id,
-        signal: {
-          signal: name,
-          value,
-          untilMs,
-          start: passesStartOn && start ? withoutTurn(start) : undefined,
-        },
+        signal: { signal: name, value, untilMs, start: start && withoutTurn(start) },
       },
     ],
     wake: { ...wake, id: jobOfSignal(id) },
@@ -139,17 +119,15 @@ async function toNewRun(
   signal: Signal,
   options?: CallOptions,
 ): Promise<RunCommit> {
-  const [record, expect] = [signal.start as RunRecord, [] as RunCondition[]]
-  if (!keeps(world, 'failed-runs')) {
-    const { name, id } = placeOf(path)
-    if (ended && (await needsResume(runs, ended, options)))
-      throw refusal(
-        'conflict',
-        `${name} ${id} has failed; resume it, or cancel it to let a new run take its id`,
-        { name, id },
-      )
-    expect.push(ended ? { is: 'unchanged', run: ended } : { is: 'not-ended', path })
-  }
+  const record = signal.start as RunRecord
+  const { name, id } = placeOf(path)
+  if (ended && (await needsResume(runs, ended, options)))
+    throw refusal(
+      'conflict',
+      `${name} ${id} has failed; resume it, or cancel it to let a new run take its id`,
+      { name, id },
+    )
+  const expect: RunCondition[] = [ended ? { is: 'unchanged', run: ended } : { is: 'not-ended', path }]
   const wake = firstWake({ jobs, world }, path, record)
   await assertRoom(path, inbox, signal, options)
   const first = { signal: signal.name, value: signal.value }

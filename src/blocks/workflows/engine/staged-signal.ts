@@ -8,8 +8,7 @@ import type { RunParts } from '../commits/run-parts.ts'
 import { sendSignal, sentIdOf, type SignalOutcome } from './signals.ts'
 import { receiptOf } from './staged-start.ts'
 import type { RunJobs, StagedJob, StagedSignal } from '../storage/run-jobs.ts'
-import { placeOf, type RunRecord, unknownRun } from '../model/run-record.ts'
-import { awaitsRepair } from '../model/run-rules.ts'
+import { awaitsRepair, placeOf, type RunRecord, unknownRun } from '../model/run-record.ts'
 
 /** The outcome is that of the workflow as the transaction sees it, or else as `readLatest` does. Throws `not-found`. */
 export async function stageSignal(

@@ -1,16 +1,17 @@
 import type { WorkWait } from '../../../core/admission/work-wait.ts'
+import { isWorkflow } from '../model/run-record.ts'
 import type { Attempt } from './attempt.ts'
 import type { Execution } from './execution.ts'
 import { shareKeyOf } from './key-shares.ts'
 
 /** What a budget needs to know of an attempt of a step. */
 export function stepWait(execution: Execution, attempt: Attempt, maxAttempts?: number): WorkWait {
-  const { record, rules, journal } = execution
+  const { record, journal } = execution
   return {
     key: shareKeyOf(record, true),
     priority: record.priority,
     sinceMs: (record.run ?? record).atMs,
-    mayRequeue: rules.waitsWhenRefused && maxAttempts !== 1,
+    mayRequeue: isWorkflow(record) && maxAttempts !== 1,
     begin(onDrain) {
       const restart = attempt.stopTimeouts()
       const end = journal.job.slots?.lend(execution, () => execution.yields() && onDrain())

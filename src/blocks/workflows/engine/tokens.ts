@@ -122,7 +122,7 @@ export class TokenWaits {
     for (const call of this.#open) {
       if (call.step.state !== 'open') continue
       call.stop?.()
-      this.#execution.complete(call.step, value)
+      this.#execution.lifecycle.complete(call.step, value)
       call.finish()
     }
     this.#open.clear()

@@ -10,7 +10,7 @@ import { newTurn } from '../commits/run-start.ts'
 export const uncountedStates = ['waiting', 'children', 'parked'] as const
 export type UncountedState = (typeof uncountedStates)[number]
 
-/** Stands in `turn.job`. The job that held the turn no longer finds its id there, and ends, in every release. */
+/** Stands in `turn.job`. The job that held the turn no longer finds its id there, and ends. */
 const noTurn = 'none'
 
 /** Begins the id of a job that only asks whether a queued run still needs its turn. It brings no news. */
@@ -30,7 +30,7 @@ export function restingTurn(record: RunRecord, exclude: readonly UncountedState[
   return isLeftOut ? { key: turn.key, job: noTurn } : turn
 }
 
-/** A start that asks for its turn only once it has a job. Workers of every release that knows keys do that for it. */
+/** A start that asks for its turn only once it has a job. */
 export function withoutTurn(record: RunRecord): RunRecord {
   return record.turn ? { ...record, turn: { key: record.turn.key, job: noTurn }, job: undefined } : record
 }

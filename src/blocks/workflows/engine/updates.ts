@@ -2,8 +2,7 @@
 import { withAnySignal } from '../../../core/base/any-signal.ts'
 import { formatDurationMs } from '../../../core/base/duration.ts'
 import { withinTime } from '../../../core/block/within-time.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
-import { AlthingError, asAlthingError, refusal, withOutcome } from '../../../core/contracts/errors.ts'
+import { AlthingError, asAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { keepingAlive } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
@@ -11,7 +10,6 @@ import { RunInbox, updatePrefix } from '../commits/run-inbox.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { redirect, withdrawalOf } from '../commits/update-claims.ts'
 import { placeOf, unknownRun } from '../model/run-record.ts'
-import { rulesOf } from '../model/run-rules.ts'
 import { updateIdIn, valueIn } from '../model/values.ts'
 import { sendSignal, sentIdOf, type Signal } from './signals.ts'
 import { revivedError } from '../../../core/retries/stored-error.ts'
@@ -28,7 +26,7 @@ export interface UpdateParts extends RunParts {
   replied(path: string, id: string, signal: AbortSignal): Promise<UpdateReply | undefined>
 }
 
-/** `queued`: the run or the update is of an older setting. `unknown`: the store has not answered. */
+/** `queued`: the stored update has no time limit, so no worker claims it. `unknown`: the store has not answered. */
 type Fate = 'withdrawn' | 'taken' | 'queued' | 'unknown'
 
 const repeatAdvice = 'repeat the call with the same key to get its reply'
@@ -49,7 +47,7 @@ export async function sendUpdate(
   const { world, jobs, runs } = parts
   const timeoutMs = wholeNumber('timeoutMs', options.timeoutMs ?? 30_000, 1, 2 ** 31 - 1)
   const [name, key] = [updatePrefix + update.name, update.key ?? jobs.newId()]
-  const untilMs = keeps(world, 'failed-updates') ? undefined : world.clock.wallMs() + timeoutMs
+  const untilMs = world.clock.wallMs() + timeoutMs
   const firstId = sentIdOf(path, name, key)
   const [workflow, what] = [Object.values(placeOf(path)).join(' '), `update "${update.name}"`]
   const send = async (id: string): Promise<void> => {
@@ -72,10 +70,9 @@ export async function sendUpdate(
       return (await keepingAlive(world, replied)) ?? (await runs.reply(id))
     } catch (cause) {
       const isLate = over.signal.aborted
-      const fate = untilMs === undefined ? 'queued' : await withdraw(parts, path, id)
+      const fate = await withdraw(parts, path, id)
       if (typeof fate === 'object') return fate
       const outcome = fate === 'withdrawn' ? 'none' : 'unknown'
-      if (!isLate && untilMs === undefined) throw withOutcome(asAlthingError(cause), outcome)
       const late = `${workflow} did not reply to ${what} within ${formatDurationMs(timeoutMs)}`
       const error = isLate ? new AlthingError('timeout', late) : asAlthingError(cause)
       throw new AlthingError(error.code, `${error.message}. ${fateTexts[fate]}`, {
@@ -131,10 +128,7 @@ function withdraw(parts: RunParts, path: string, id: string): Promise<Fate | Upd
     const [head] = await Promise.all([runs.open(path), inbox.read()])
     const entry = [...inbox].find(([, { value }]) => updateIdIn(value) === id)
     if (head !== undefined && entry !== undefined) {
-      const { record } = head
-      // A worker of release 0.6, which claims nothing, may drive an older run.
-      const isOlder = record.checkedFrom !== undefined && !rulesOf(record).dropsFailedUpdates
-      if (isOlder || entry[1].untilMs === undefined) return 'queued'
+      if (entry[1].untilMs === undefined) return 'queued'
       const withdrawal = withdrawalOf({ run: head, entry, id }, world.clock.wallMs())
       if (await runs.commit(withdrawal, { signal })) return 'withdrawn'
     }

@@ -42,14 +42,14 @@ export interface StepOptions<Result = unknown> {
   /** Undoes the step. `result` is `undefined` if the step failed or was interrupted: it may or may not have happened. */
   compensate?(result: Result | undefined, context: StepContext): unknown
   /**
-   * The maximum number of attempts. Throw `reject(reason)` to fail without further retries. Default 3, or 10
-   * with `compatibility: '0.5'`. With `'0.7'` there is no limit: after 10, the run shows as parked until one succeeds.
+   * The maximum number of attempts. Throw `reject(reason)` to fail without further retries. By default
+   * there is no limit: after 10, the run shows as parked until one succeeds.
    */
   readonly attempts?: number
   /**
-   * The delay between attempts of the step, and of its compensation. It doubles after each failure. Default
-   * `{ first: '200ms', max: '30s' }`. With `compatibility: '0.5'`, a step's own delays go from 1 s to 1 h.
-   * With `'0.7'` and no `attempts`, they go to 5 minutes.
+   * The delay between attempts of the step, and of its compensation. It doubles after each failure. By default, a
+   * step's delays go from 1 s to 5 minutes, or to 1 h if it has `attempts`. Those of a compensation, or of a step
+   * past the point of no return, go from 200 ms to 30 s.
    */
   readonly backoff?: BackoffOption
   /** The time limit for each attempt. Default `'5m'`. */
@@ -70,7 +70,7 @@ export interface WorkflowStepOptions<Result = unknown> extends StepOptions<Resul
    */
   compensate?(result: Result | undefined, context: CompensationContext): unknown
   /**
-   * An attempt fails after this long without a heartbeat. With `compatibility: '0.7'`, a chunk of its live output
+   * An attempt fails after this long without a heartbeat. A chunk of its live output
    * counts as one. If it is set, `timeout` defaults to no limit.
    */
   readonly heartbeatTimeout?: Duration
@@ -131,7 +131,7 @@ export interface TransactionOptions<Data, Result> extends Omit<StepOptions, 'com
 export interface ChildOptions<Result> extends Renamed {
   /**
    * The child's id. If a run has it already, the step gets that run's outcome, and never cancels or compensates it.
-   * Before `compatibility: '0.6'`, the step fails instead. Default: a generated id.
+   * Default: a generated id.
    */
   readonly id?: string
   /** Groups the child with other runs, for `search` and any `perKey` limits of its definition. Default: none. */
@@ -269,7 +269,7 @@ export interface WorkflowContext<NextInput = unknown> {
   waitFor<Value = unknown>(name: string, options?: { readonly timeout?: Duration }): Promise<Value>
   /**
    * Waits for an update with this name, sent by `handle.update`. Unlike a signal, it gets a reply. It can be a
-   * member of a `race`. With `compatibility: '0.7'`, an error that you throw before your next call refuses only the
+   * member of a `race`. An error that you throw before your next call refuses only the
    * update, unless it is `reject(error)`.
    * @throws `timeout` if none arrives within `timeout`. By default there is no limit.
    *
@@ -319,27 +319,23 @@ export interface WorkflowContext<NextInput = unknown> {
   ): Promise<Winner<Members>>
   /**
    * Disables rollback from here on. A step that fails afterwards is retried, and eventually parked for an
-   * operator. With `compatibility: '0.7'`, a step that is refused or reaches its own limit throws first, and parks
+   * operator. A step that is refused or reaches its own limit throws first, and parks
    * the run only if you do not catch that.
    */
   pointOfNoReturn(): Promise<void>
   /**
    * Acquires an application-level lock by name, which the workflow holds until it ends, even across crashes.
-   * Fails if the lock is not free within `waitTimeout` (default `'30s'`). With `failCycles`, a deadlock
-   * fails it early. That is the default with `compatibility: '0.5'`.
+   * Fails if the lock is not free within `waitTimeout` (default `'30s'`). A deadlock fails it early.
    */
-  lock(
-    name: string,
-    options?: { readonly waitTimeout?: Duration; readonly failCycles?: boolean },
-  ): Promise<Fence>
+  lock(name: string, options?: { readonly waitTimeout?: Duration }): Promise<Fence>
   /**
    * Ends this run as if it had completed, and starts the function again with an empty history. It keeps the id, the
-   * published state and unread signals. With `compatibility: '0.7'`, `input` has the type of the function's input.
+   * published state and unread signals.
    */
   continueAsNew(input?: NextInput): Promise<never>
   /**
    * Versions a change to the workflow's code. Returns false in workflows that passed this point before the
-   * change, and true in all others. With `compatibility: '0.7'`, a later call returns true once the run is past its
+   * change, and true in all others. A later call returns true once the run is past its
    * history, as in a loop's next round. So keep the result if two places depend on it.
    */
   patched(name: string): boolean

@@ -20,8 +20,8 @@ export interface WorkflowOptions {
   /** The `timeout` of each child that sets none. */
   readonly childTimeout?: Duration
   /**
-   * The `keepFor` of each start that sets none. Children inherit it, unless their definition has its own. With
-   * `compatibility: '0.7'`, a change also reaches the open runs.
+   * The `keepFor` of each start that sets none. Children inherit it, unless their definition has its own.
+   * A change also reaches the open runs.
    */
   readonly keepFor?: Duration
   /** Returns the live stream of the run with this id. The stream then ends, reopens and is erased with its run. */
@@ -48,7 +48,7 @@ export interface WorkflowOptions {
   }
   /**
    * How often a compensation, or a step past the point of no return, may fail before the workflow is parked
-   * (paused for an operator). Default 25, which takes about seven minutes. Under `compatibility: '0.5'`, the work is
+   * (paused for an operator). Default 25, which takes about seven minutes. The work is
    * then still retried every few minutes, unless you set this.
    */
   readonly parkAfter?: number
@@ -59,8 +59,8 @@ export interface WorkflowOptions {
   readonly reportParked?: boolean
   /**
    * Whether `cancel` fires the `signal` of running steps, and cancels children, within a second. Otherwise
-   * steps stop at their next heartbeat, and children once those steps have ended. Default false, or true with
-   * `compatibility: '0.5'`. Unless you set it, a step with a compensation may first run for 10 s.
+   * steps stop at their next heartbeat, and children once those steps have ended. Default true.
+   * Unless you set it, a step with a compensation may first run for 10 s.
    */
   readonly abortOnCancel?: boolean
   /**

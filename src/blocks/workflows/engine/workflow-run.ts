@@ -1,4 +1,3 @@
-import { chosenCompatibility, keeps, warnOfEarlierRelease } from '../../../core/contracts/compatibility.ts'
 import { backoffMs } from '../../../core/base/backoff.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { untilAborted } from '../../../core/contracts/waiting.ts'
@@ -16,7 +15,7 @@ import type { RefusalLog } from '../../../core/retries/refusal-wait.ts'
 import type { WorkflowDefaults } from './workflow-options.ts'
 import { type RunHead, unstoredRun } from '../storage/run-store.ts'
 import type { StandardSchema } from '../../../core/schemas/standard-schema.ts'
-import type { RunRecord } from '../model/run-record.ts'
+import { isWorkflow, type RunRecord } from '../model/run-record.ts'
 import { storedInput } from '../model/stored-input.ts'
 import type { Patch } from './replay.ts'
 import type { StateChange } from './state-drift.ts'
@@ -66,12 +65,10 @@ export class WorkflowRun {
   #result: string | undefined
 
   constructor(journal: Journal, definition: WorkflowDefinition) {
-    const { record, lifecycle, parts } = journal
-    if (record.checkedFrom === undefined && record.steps.length > 0)
-      warnOfEarlierRelease(parts.world, 'this store has sagas that Althing 0.1 began')
+    const { lifecycle } = journal
     this.journal = journal
     journal.reportsParked = definition.reportParked === true
-    lifecycle.replay(chosenCompatibility(parts.world.compatibility), definition.defaults?.keepMs)
+    lifecycle.replay(definition.defaults?.keepMs)
     if (definition.hasOutput === true) lifecycle.note({ hasOutput: true })
     this.#execution = new Execution(journal, definition)
     this.#context = new RunContext(this.#execution)
@@ -245,7 +242,7 @@ export class WorkflowRun {
 
   get #throwSite(): ThrowSite {
     const { record, replay, calls } = this.#execution
-    if (replay.isFirst && this.#tasks === 1) return record.steps.length === 0 ? 'before-steps' : 'first-task'
+    if (replay.isFirst && this.#tasks === 1) return 'first-task'
     return !calls.hasAdvanced && replay.isBehind && record.state === 'running' ? 'replaying' : 'resumed'
   }
 
@@ -254,8 +251,8 @@ export class WorkflowRun {
     execution.goesOn()
     if (++this.#tasks > 1) execution.signals.refresh()
     else {
-      if (execution.turns) await execution.turns.next()
-      execution.turns?.enter()
+      await execution.turns.next()
+      execution.turns.enter()
       void this.#callBody()
     }
     await execution.scheduler.follow(() => this.#isOver)
@@ -265,11 +262,11 @@ export class WorkflowRun {
   }
 
   async #callBody(): Promise<void> {
-    const { definition, scheduler, rules } = this.#execution
+    const { definition, scheduler, dialect } = this.#execution
     try {
       const called = definition.body(this.#context, this.#input())
-      const result = await (rules.probesWaits ? awaitWorkflowFunction(called) : called)
-      this.#result = jsonText(this.#execution.setting, 'result', result, payloadBytesMax)
+      const result = await awaitWorkflowFunction(called)
+      this.#result = jsonText('result', result, payloadBytesMax, dialect)
       this.#throwUnawaited()
     } catch (error) {
       if (!this.#refusesUpdate(error)) this.#throw(error)
@@ -280,24 +277,22 @@ export class WorkflowRun {
   }
 
   #input(): unknown {
-    const { definition, record, lifecycle, rules, world } = this.#execution
-    const isChecked =
-      record.isInputUnchecked !== true && (rules.followsDeploys || !keeps(world, 'workflow-deploys'))
-    if (definition.schema === undefined || !isChecked) return valueIn(record.input)
+    const { definition, record, lifecycle } = this.#execution
+    if (definition.schema === undefined || record.isInputUnchecked === true) return valueIn(record.input)
     const { value, refusal } = storedInput(definition.schema, record.input)
-    if (rules.followsDeploys && refusal !== undefined)
-      throw new RefusedInput(
-        `the schema refuses the stored input: ${refusal}. Let the schema accept it again`,
-      )
-    // An earlier release has not noted whether the schema converts values, and the run may continue as new.
-    if (refusal !== undefined) lifecycle.note({ isInputUnchecked: true })
-    return rules.followsDeploys ? value : valueIn(record.input)
+    if (record.quirks?.toleratesRefusedInput === true) {
+      // Its starter has not noted whether the schema converts values, and the run may continue as new.
+      if (refusal !== undefined) lifecycle.note({ isInputUnchecked: true })
+      return valueIn(record.input)
+    }
+    if (refusal === undefined) return value
+    throw new RefusedInput(`the schema refuses the stored input: ${refusal}. Let the schema accept it again`)
   }
 
   /** The wait whose update or signal the function has got, if that can be taken back. */
   get #lastMessage(): Calls['lastMessage'] {
-    const { calls, rules, lifecycle } = this.#execution
-    const last = rules.dropsFailedUpdates && lifecycle.phase === 'running' ? calls.lastMessage : undefined
+    const { calls, lifecycle } = this.#execution
+    const last = lifecycle.phase === 'running' ? calls.lastMessage : undefined
     return last && lifecycle.mayWaitAgain(last.step) ? last : undefined
   }
 
@@ -316,15 +311,15 @@ export class WorkflowRun {
   }
 
   #throw(error: unknown): void {
-    const { rules, record } = this.#execution
-    if (error instanceof RefusedInput || isBug(error, this.#throwSite, rules)) this.#suspend(error)
+    const { record } = this.#execution
+    if (error instanceof RefusedInput || isBug(error, this.#throwSite)) this.#suspend(error)
     else if (record.state === 'running') this.#fail(error)
   }
 
   /** The error of a helper that the function never awaited counts as its own. */
   #throwUnawaited(): void {
     const { turns, lifecycle } = this.#execution
-    const unawaited = turns?.unawaited
+    const unawaited = turns.unawaited
     if (unawaited !== undefined && lifecycle.phase === 'running') this.#throw(unawaited.error)
   }
 
@@ -348,7 +343,7 @@ export class WorkflowRun {
   /** A child logs its own failure, and a wait that times out is the code's decision. */
   #logUncaught(name: string): void {
     const step = this.journal.history.get(name)
-    if (!this.#execution.rules.keepsFailures || step?.kind !== 'step') return
+    if (!isWorkflow(this.journal.record) || step?.kind !== 'step') return
     if (step.isDeclined === true && this.journal.record.isFinal !== true) return
     const error = Object.assign(new Error(step.error), { stack: step.stack })
     this.#execution.log('error', 'a workflow did not catch the failure of a step', error, { step: name })
@@ -356,9 +351,8 @@ export class WorkflowRun {
 
   /** A step that the code asks for in place of a recorded one may be that step, under a new name. */
   get #mismatchDetail(): Pick<NonNullable<RunRecord['bug']>, 'isMismatch' | 'gap' | 'isSkipUnsafe'> {
-    const { replay, world } = this.#execution
-    const { gap } = replay
-    const isSkipUnsafe = (gap?.added.length !== 0 && !keeps(world, 'workflow-deploys')) || undefined
+    const { gap } = this.#execution.replay
+    const isSkipUnsafe = gap?.added.length !== 0 || undefined
     return { isMismatch: true, gap, isSkipUnsafe }
   }
 

@@ -1,12 +1,11 @@
-import type { DateSetting } from '../../../core/contracts/values.ts'
+import type { ValueDialect } from '../../../core/contracts/values.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { reject, wishOf } from '../../../core/retries/retry-errors.ts'
 import { jsonText } from './json-text.ts'
-import type { RunRules } from './run-rules.ts'
 import { payloadBytesMax } from './values.ts'
 
 /** Where a saga's function is when it throws. `replaying`: an earlier task got further with the same results. */
-export type ThrowSite = 'before-steps' | 'first-task' | 'replaying' | 'resumed'
+export type ThrowSite = 'first-task' | 'replaying' | 'resumed'
 
 /** By name: errors of another realm count, and a user's named subclasses do not. */
 const languageErrors: readonly unknown[] = [
@@ -18,12 +17,10 @@ const languageErrors: readonly unknown[] = [
 ]
 
 /** Whether an error of a saga's function is a programming error. Any other is a decision to undo the workflow. */
-export function isBug(error: unknown, site: ThrowSite, rules: RunRules): boolean {
-  if (!rules.parksOnBugs) return false
-  if ((site === 'before-steps' && !rules.outlastsTrouble) || wishOf(error).reason === 'rejected') return false
+export function isBug(error: unknown, site: ThrowSite): boolean {
+  if (wishOf(error).reason === 'rejected') return false
   if (site === 'replaying') return true
   if (isAlthingError(error, 'invalid-argument') && site === 'resumed') return true
-  if (isAlthingError(error) && !rules.parksAtLimits) return false
   // The function has awaited the loser of a race.
   if (isAlthingError(error, 'aborted') && error.details?.['step'] !== undefined) return true
   // Althing has refused a call. Failed steps have other codes.
@@ -46,13 +43,13 @@ export function isLimitError(error: unknown): boolean {
 
 /** For a value of which nothing has committed yet. Another attempt could not help. */
 export function textWithin(
-  setting: DateSetting,
   field: string,
   value: unknown,
   bytesMax = payloadBytesMax,
+  dialect?: ValueDialect,
 ): string {
   try {
-    return jsonText(setting, field, value, bytesMax)
+    return jsonText(field, value, bytesMax, dialect)
   } catch (error) {
     throw reject(limitError(error))
   }

@@ -4,7 +4,7 @@
 //                  parked <-> running -> compensating       compensation     open -> open, with a due time
 //         rollback-parked <-> compensating -> aborted                        open -> failed (never a compensation)
 import { backoffMs } from '../../../core/base/backoff.ts'
-import type { Compatibility, World } from '../../../core/contracts/world.ts'
+import type { World } from '../../../core/contracts/world.ts'
 import type { RetryWish } from '../../../core/retries/retry-errors.ts'
 import { decideRetry, type RetryPolicy } from '../../../core/retries/retry-policy.ts'
 import type { History } from './history.ts'
@@ -12,15 +12,15 @@ import { keepMsAfter, retentionUnder } from './retention.ts'
 import {
   type Attempts,
   type Child,
+  type EndReason,
   expectedRange,
   hasEnded,
-  type EndReason,
+  isWorkflow,
   type RunEnd,
   type RunRecord,
   stepNonceOf,
   type StepRecord,
 } from './run-record.ts'
-import { type RunRules, rulesOf, workerMarks } from './run-rules.ts'
 import { alarmingOf, mayHaveEffect } from './unresolved.ts'
 
 /** A `suspended` workflow has a bug, and retries by itself. A parked one waits for an operator. */
@@ -86,7 +86,7 @@ const reasonTexts = {
   'timed-out': 'its time was up',
 }
 const resultsBytesMax = 32 * 1024 * 1024
-export const resultsTooLarge = `the step results of one run may total at most ${resultsBytesMax} bytes; use continueAsNew or child workflows`
+const resultsTooLarge = `the step results of one run may total at most ${resultsBytesMax} bytes; use continueAsNew or child workflows`
 export const overduePause = { minMs: 300_000, maxMs: 300_000 }
 const maxTries = 5
 /** Of one repair, whose changes must fit into one commit. */
@@ -173,28 +173,14 @@ export class Lifecycle {
     return this.#world.clock.wallMs()
   }
 
-  get #rules(): RunRules {
-    return rulesOf(this.#record)
-  }
-
-  /** Before version 0.3, a limit of Althing failed the step. */
-  get #parksAtLimits(): boolean {
-    return this.#record.isFinal === true || this.#rules.parksAtLimits
-  }
-
-  /** A worker with this `compatibility` setting and `keepFor` calls the function from its start. */
-  replay(setting: Compatibility | undefined, keepMs?: number): void {
+  /** A worker whose definition has this `keepFor` calls the function from its start. */
+  replay(keepMs?: number): void {
     const record = this.#record
     const { steps } = record
-    Object.assign(record, workerMarks(record, setting))
-    if (record.checkedFrom === undefined) {
-      // Version 0.1.0 matched steps by name alone, and left received signals in the store.
-      const received = steps.filter(({ kind, state }) => kind === 'wait' && state === 'done')
-      if (received.length > 0) record.takenSignals = received.map(({ name }) => name)
+    if (steps.length === 0) record.quirks = undefined
+    if (record.checkedFrom === undefined || record.quirks?.matchesStepsByName)
       record.checkedFrom = steps.length
-    }
     Object.assign(record, retentionUnder(record, keepMs))
-    if (!this.#rules.checksReplay) record.checkedFrom = steps.length
     this.earlierBug = record.bug
     record.bug = undefined
   }
@@ -260,7 +246,7 @@ export class Lifecycle {
   /** Past the point of no return: the failed steps after which no step has begun, from the culprit's outcome on. */
   #lastFailures(culprit = ''): StepRecord[] {
     const { steps, isFinal } = this.#record
-    if (isFinal !== true || !this.#rules.outlastsTrouble) return []
+    if (isFinal !== true || !isWorkflow(this.#record)) return []
     const first = this.#history.get(culprit)?.order ?? 0
     return steps.filter(
       ({ kind, state, isLost, order = Infinity, failedAt = Infinity }) =>
@@ -318,9 +304,8 @@ export class Lifecycle {
     const { attempts, unended, isUncertain, tries } = step
     if (work === step && tries) step.tries = [...tries, { atMs: this.#nowMs }].slice(-maxTries)
     if (work === step) step.isUncertain = !isAtomic
-    // Compensations get their own keys. The nonce changes, so an older version that takes over derives the same ones.
-    // A compensation that such a version has begun keeps the step's key: it may have got through.
-    else if (work.attempts === 0 && step.isBranch !== true && this.#rules.hasOwnUndoKeys) {
+    // Compensations get their own keys, from a new nonce. One that has begun keeps its key: it may have got through.
+    else if (work.attempts === 0 && step.isBranch !== true && record.quirks?.sharesUndoKeys !== true) {
       record.stepNonce ??= record.nonce
       record.nonce = `undo-${record.stepNonce}`
     }
@@ -334,9 +319,6 @@ export class Lifecycle {
         tries,
         undo: attempts === 0 ? undefined : step.undo,
       })
-      // A worker of 0.2 that takes over a rollback compensates every open step without attempts.
-      if (step.state === 'open' && attempts === 0 && record.state === 'compensating')
-        this.#change(step, { attempts: 1, isUncertain: false })
     }
   }
 
@@ -364,12 +346,9 @@ export class Lifecycle {
     const hasLimit = policy.isOpenEnded !== true && step.retryAtMs === undefined && !failure.wish.needsRepair
     const isVerdict = (isRejected || hasLimit) && this.#mayCatch(step)
     const mustSucceed =
-      work !== step ||
-      (record.isFinal === true && !isVerdict) ||
-      (isLimit && this.#parksAtLimits) ||
-      lateCommit === 'unknown'
+      work !== step || (record.isFinal === true && !isVerdict) || isLimit || lateCommit === 'unknown'
     // A participant may not postpone a commit for ever, since the others hold locks.
-    const isUncounted = failure.wish.isUncounted && step.isBranch !== true && this.#rules.hasUncountedAttempts
+    const isUncounted = failure.wish.isUncounted && step.isBranch !== true
     const counted = work.failures === 0 ? 0 : work.failures - (work.uncounted ?? 0)
     work.refusedSinceMs ??= failure.wish.refusedSinceMs
     const outlasts = policy.isOpenEnded === true && !mustSucceed && failure.wish.needsRepair !== true
@@ -398,14 +377,14 @@ export class Lifecycle {
     if (mustSucceed || awaitsFix) {
       const mayRepeat = mustSucceed || policy.attempts > 1
       const mayPass = policy.retriesParked === true && mayRepeat && !isRejected && !isLimit
-      if (mayPass && this.#rules.retriesParked) return this.#retrySlowly(work, failure.wish)
+      if (mayPass && isWorkflow(record)) return this.#retrySlowly(work, failure.wish)
       if (work !== step || record.state === 'running') this.park(error, step)
       return 'exhausted'
     }
     if (isClean || lateCommit === 'impossible') step.isUncertain = false
     if (isClean) step.undo = undefined
-    if (!isRejected && this.#rules.awaitsRepair) record.hasExhaustedStep = true
-    if (this.#rules.keepsFailures) step.isDeclined = (isRejected && !failure.isInferred) || undefined
+    if (!isRejected) record.hasExhaustedStep = true
+    step.isDeclined = (isRejected && !failure.isInferred) || undefined
     step.retryAtMs = isRejected ? undefined : this.#retryAtMs(policy, counted, failure.wish)
     this.fail(step, { cause })
     return isRejected ? 'declined' : 'failed'
@@ -422,7 +401,7 @@ export class Lifecycle {
   /** Whether the function gets a verdict on this step even past the point of no return. */
   #mayCatch({ isBranch, isInternal, lock }: StepRecord): boolean {
     const isOwn = isBranch !== true && isInternal !== true && lock === undefined
-    return isOwn && this.#rules.outlastsTrouble && this.#record.parked === undefined
+    return isOwn && isWorkflow(this.#record) && this.#record.parked === undefined
   }
 
   #retrySlowly(work: Attempts, wish: RetryWish): Verdict {
@@ -432,11 +411,6 @@ export class Lifecycle {
 
   #slowPauseMs({ minDelayMs = 0, delayMs = minDelayMs }: RetryWish): number {
     return Math.max(delayMs, backoffMs(this.#world.random, overduePause, 0))
-  }
-
-  /** Whether this result would fail its step, under the rules of version 0.2. */
-  refusesResult(result = ''): boolean {
-    return !this.#parksAtLimits && this.#exceedsResults(result)
   }
 
   /** A result beyond the limit is kept, since the step has happened. Returns what takes back a refused commit. */
@@ -464,7 +438,7 @@ export class Lifecycle {
 
   /** The step has hit a limit of Althing, or has misused it. */
   refuse(step: StepRecord, failure: Failure): void {
-    if (!this.#parksAtLimits || this.#record.state !== 'running') return this.fail(step, failure)
+    if (this.#record.state !== 'running') return this.fail(step, failure)
     this.#change(step, failure)
     this.park(failure.error, step)
   }

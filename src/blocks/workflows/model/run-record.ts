@@ -2,7 +2,7 @@ import { keySegment, nameOfSegment } from '../../../core/block/names.ts'
 import type { Outcome, Ownership } from '../../../core/block/owned-work.ts'
 import type { StepEffect } from '../../../core/block/step-origin.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
-import type { Compatibility } from '../../../core/contracts/world.ts'
+import type { ValueDialect } from '../../../core/contracts/values.ts'
 import type { StoredError } from '../../../core/retries/stored-error.ts'
 
 export const unresolvedReasons = [
@@ -37,6 +37,12 @@ export function pathOf(name: string, id: string): string {
 export function placeOf(path: string): { readonly name: string; readonly id: string } {
   const [name = '', id = ''] = path.split('/').map(nameOfSegment)
   return { name, id }
+}
+
+/** The fields that name a run in a log line. */
+export function logFieldsOf(path: string): Record<string, string> {
+  const { name, id } = placeOf(path)
+  return { workflow: name, id }
 }
 
 export function unknownRun(path: string): Error {
@@ -159,16 +165,16 @@ export interface StepRecord extends Attempts {
   readonly token?: string | undefined
   /** The error with which the step failed for good. */
   cause?: StoredError
-  /** Its own code has rejected it, which is no error to log. Only runs from `'0.7'` on note this. */
+  /** Its own code has rejected it, which is no error to log. */
   isDeclined?: true | undefined
   /** True if the step calls a participant of a distributed transaction. */
   isBranch?: boolean
-  /** True if the step also stores its result in the application's SQL database. Version 0.3 does not set it. */
+  /** True if the step also stores its result in the application's SQL database. */
   readonly isSql?: boolean
   /** The step's idempotency key, if it ran before a restart or a resume. */
   key?: string
   child?: Child
-  /** The lock that the step takes, and how long it waits for that. Older releases did not record the wait. */
+  /** The lock that the step takes, and how long it waits for that. A stored step may lack the wait. */
   lock?: { readonly key: string; readonly waitMs?: number } | undefined
   /** How many values the workflow had drawn when it made this call. Absent if it drew none since its previous call. */
   readonly drawn?: Partial<DrawCounts>
@@ -187,6 +193,30 @@ export type CancelReason = 'cancelled' | 'parent-cancelled'
 
 /** Why a run rolls back, or has ended without completing. */
 export type EndReason = CancelReason | 'timed-out' | 'failed' | 'terminated' | 'parent-terminated'
+
+/** The ways in which a stored run must differ from a new one, because its history or its code depends on them. */
+export interface RunQuirks {
+  /** A compensation gets the idempotency key of its step. */
+  readonly sharesUndoKeys?: true
+  /** The code may add, remove or rename the steps that the run has passed. */
+  readonly matchesStepsByName?: true
+  /** A step that is called inside another step runs, with a warning. */
+  readonly allowsNesting?: true
+  /** How its results and state are written. Such a dialect may turn a `Date` into text, and a `Map` into `{}`. */
+  readonly valueDialect?: ValueDialect
+  /** A step may lack `isLate`, although the function called it after a timer or I/O of its own. */
+  readonly hasUnmarkedLateCalls?: true
+  /** Tools and models from the AI SDK's `prepareCall` are not steps. */
+  readonly skipsLateTools?: true
+  /** The function gets the stored input as it is, even if the schema refuses it. */
+  readonly toleratesRefusedInput?: true
+  /** If `keepMs` has this value, nobody chose it. */
+  readonly defaultKeepMs?: number
+  /** The newer version of Althing that has begun the run. Workers leave the run to it. */
+  readonly neededVersion?: string
+  /** The stored fields from which the quirks derive. Only the store reads them. */
+  readonly marks: object
+}
 
 /** One run of a workflow or transaction. Codes decide what happens to it, and texts are only for people. */
 export interface RunRecord extends Ownership {
@@ -215,7 +245,7 @@ export interface RunRecord extends Ownership {
   readonly timeoutMs?: number | undefined
   /** How often it was resumed after its end, and the nonce from which its steps' keys still derive. */
   readonly resumed?: { readonly times: number; readonly nonce: string } | undefined
-  /** One of its steps has used up its attempts. Only runs with `defaults` note this. */
+  /** One of its steps has used up its attempts. */
   hasExhaustedStep?: true
   /** Steps before `checkedFrom` that a resumed run must reach before it begins a new one, as a range of indexes. */
   expected?: readonly [from: number, end: number] | undefined
@@ -232,7 +262,7 @@ export interface RunRecord extends Ownership {
   /** The tags of the steps that started it and its nearest ancestors. */
   readonly lineage?: readonly string[] | undefined
   keepMs: number
-  /** The starter chose no `keepFor`, so workers apply that of their definition. Before `'0.7'`, only the first does. */
+  /** The starter chose no `keepFor`, so workers apply that of their definition. */
   isKeepUnset?: true | undefined
   /** Nobody chose `keepMs`, so a failure is kept for longer. */
   isKeepDefault?: true | undefined
@@ -242,23 +272,11 @@ export interface RunRecord extends Ownership {
   readonly steps: StepRecord[]
   /** The worker that keeps this long run in memory. Others offer it the run's jobs. */
   worker?: string | undefined
-  /**
-   * Set if the workflow was started by Althing 0.1.0, or with `compatibility: '0.1'`. It then keeps that
-   * version's behaviour until it ends, whichever process runs it.
-   */
-  rules?: '0.1' | undefined
-  /**
-   * Without `rules`, the release whose behaviour the workflow keeps. Releases 0.2 and 0.3 did not record their own,
-   * so their workflows follow the worker's `compatibility`.
-   */
-  release?: Compatibility | undefined
-  /** The worker that began this run had `'0.5'` or later. Workers of 0.4 would refuse that in `release`. */
-  defaults?: '0.5' | undefined
-  /** With `defaults`: that worker's setting, if it is later. Workers of 0.5 ignore it, and apply their own rows. */
-  setting?: string | undefined
+  /** Absent for a run that behaves like a new one. It is dropped if a worker finds the run without steps. */
+  quirks?: RunQuirks | undefined
   /**
    * The index of the first recorded step that the workflow's code must reach again when it is replayed.
-   * Absent until a worker newer than 0.1.0 has run the workflow.
+   * Absent until a worker has run the workflow.
    */
   checkedFrom?: number
   /**
@@ -327,13 +345,13 @@ export interface RunRecord extends Ownership {
     readonly isMismatch?: boolean
     /** With `isMismatch`, if the code fits in other respects: the steps that it misses, and those that it would begin. */
     readonly gap?: { readonly missing: readonly string[]; readonly added: readonly string[] } | undefined
-    /** With `isMismatch`: a skip may repeat an effect. Only workers with `compatibility: '0.7'` note this. */
+    /** With `isMismatch`: a skip may repeat an effect. */
     readonly isSkipUnsafe?: true | undefined
     /** The schema refuses the stored input. */
     readonly isOfInput?: true | undefined
     /** The wait whose signal the function had just got. A skip drops that signal. */
     readonly signalWait?: string | undefined
-    /** Version 0.2 refused a wait whose time had passed. */
+    /** The error refused a wait whose time had passed. See `Replay.wasPassedOver`. */
     readonly isPastWait?: true | undefined
   }
   result?: string
@@ -389,7 +407,7 @@ export function isDelayed({ state, dueMs }: RunRecord): boolean {
   return dueMs !== undefined && state === 'running'
 }
 
-/** Stands in `job` until a worker of any release has begun a run that has a key. */
+/** Stands in `job` until a worker has begun a run that has a key. */
 export const queuedJob = 'queued'
 
 /** It names the run, and stays when the compensations get their own. */
@@ -414,4 +432,14 @@ export function expectedRange({ expected, steps, checkedFrom = 0 }: RunRecord): 
 /** False for the commit protocols. */
 export function isWorkflow({ kind }: Pick<RunRecord, 'kind'>): boolean {
   return kind === 'saga' || kind === 'choreography'
+}
+
+/** It is failing or has failed, and notes for a resume what callers ask of it meanwhile. */
+export function awaitsRepair({ kind, state }: RunRecord): boolean {
+  return kind === 'saga' && state !== 'running' && state !== 'completed'
+}
+
+/** It rolls back because of an error, and is then kept for a resume. */
+export function isFailure(record: RunRecord): boolean {
+  return awaitsRepair(record) && record.reason === 'failed'
 }

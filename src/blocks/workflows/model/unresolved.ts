@@ -1,15 +1,20 @@
 // The effects that an ended workflow has neither used nor undone.
 import type { World } from '../../../core/contracts/world.ts'
-import { hasEnded, isCommit, type RunRecord, type StepRecord, type UnresolvedEffect } from './run-record.ts'
-import { rulesOf } from './run-rules.ts'
-import { logFieldsOf } from './run-word.ts'
+import {
+  hasEnded,
+  isCommit,
+  logFieldsOf,
+  type RunRecord,
+  type StepRecord,
+  type UnresolvedEffect,
+} from './run-record.ts'
 
 const carriedMax = 100
 
 export function mayHaveEffect({ kind, state, attempts, failures, undo, isUncertain }: StepRecord): boolean {
   if (kind !== 'step') return false
   if (state === 'done') return true
-  // Workers before 0.3 do not set the flag. A single failed attempt of theirs may have been a clean `reject`.
+  // A stored step may lack the flag. Its single failed attempt may then have been a clean `reject`.
   return (
     isUncertain ??
     (attempts > 1 || (attempts === 1 && (undo !== undefined || (state === 'open' && failures > 0))))
@@ -33,8 +38,7 @@ export function alarmingOf(record: RunRecord, state: RunRecord['state']): Unreso
   const isDetached = (step: StepRecord): boolean =>
     step.kind === 'child' && step.state === 'open' && state === 'completed'
   // A failed run is reported as such. A stopped one looks as intended, although its last request may have got through.
-  const isStopped =
-    (state === 'terminated' || record.reason !== 'failed') && rulesOf(record).reportsStoppedSteps
+  const isStopped = state === 'terminated' || record.reason !== 'failed'
   const last = isStopped ? lastStepIfBusy(record) : undefined
   const isInDoubt = (step: StepRecord): boolean =>
     (step.effect === 'external' || (isStopped && step.kind === 'step')) &&
@@ -62,7 +66,7 @@ export function warnOfUnresolved(world: World, path: string, effects: readonly U
     ? 'it did not read the listed signals'
     : 'the listed steps may have changed external systems without being compensated'
   const message = `a workflow ended with effects that may need a manual check: ${why}`
-  world.logger.log('warn', message, { ...logFieldsOf(world, path), unresolved })
+  world.logger.log('warn', message, { ...logFieldsOf(path), unresolved })
 }
 
 function listOf(

@@ -16,7 +16,7 @@ export function updateIdIn(text = ''): string | undefined {
   return /^\{"id":"([\da-f]{64})"/.exec(text)?.[1]
 }
 
-/** Smaller values keep the form that earlier versions read. */
+/** A large value is stored in parts. */
 export function isLarge(text: string): boolean {
   return 3 * text.length > valueBytesMax && Buffer.byteLength(text) > valueBytesMax
 }

@@ -1,4 +1,3 @@
-import type { World } from '../../../core/contracts/world.ts'
 import { parkedReason, parkedStep } from './lifecycle.ts'
 import {
   hasEnded,
@@ -6,13 +5,11 @@ import {
   mayBeCancelled,
   placeOf,
   queuedJob,
-  runKinds,
   type RunRecord,
   type StepRecord,
   type UnresolvedEffect,
 } from './run-record.ts'
 import { unresolvedOf } from './unresolved.ts'
-import { runWord } from './run-word.ts'
 
 export const stepStates = [
   'running',
@@ -60,21 +57,17 @@ export interface StepStatus {
   readonly dueMs?: number
 }
 
-export const shownKinds = [...runKinds, 'workflow'] as const
+export const shownKinds = ['workflow', 'choreography', '2pc', '3pc', 'tcc'] as const
 
-/** The `kind` of a status under any `compatibility` setting. */
+/** A workflow, a choreography, or the protocol of a distributed transaction. */
 export type WorkflowKind = (typeof shownKinds)[number]
 
 /** The current state of a workflow or transaction. */
 export interface WorkflowStatus extends Pick<RunRecord, 'state' | 'atMs' | 'endMs' | 'error' | 'parked'> {
-  /**
-   * What it is. With `compatibility: '0.7'`, `'workflow'` replaces `'saga'`. The type keeps the earlier values, so
-   * that earlier programs compile: compare `kind as WorkflowKind`.
-   */
-  readonly kind: RunRecord['kind']
+  readonly kind: WorkflowKind
   /**
    * Where the run stands. `queued` waits for its key's turn, and `parked` for a fix or an operator. `failed`,
-   * `cancelled` and `timed-out` have rolled back. The older `state` has fewer values, and calls those three `aborted`.
+   * `cancelled` and `timed-out` have rolled back. `state` has fewer values, and calls those three `aborted`.
    */
   readonly runState: WorkflowState
   /** The name that the workflow or coordinator was defined with. */
@@ -128,7 +121,7 @@ export function statusOf(path: string, record: RunRecord): WorkflowStatus {
   return {
     name,
     id,
-    kind,
+    kind: kind === 'saga' ? 'workflow' : kind,
     state,
     runState: runStateOf(record),
     atMs,
@@ -154,11 +147,6 @@ export function runStateOf(record: RunRecord): WorkflowState {
   if (hasEnded(record)) return state
   if (parkedReason(record) !== undefined) return 'parked'
   return state === 'running' && job === queuedJob ? 'queued' : state
-}
-
-/** The status as a caller with this setting gets it. Stored records keep the kind `saga`. */
-export function worded<Status extends Pick<WorkflowStatus, 'kind'>>(world: World, status: Status): Status {
-  return status.kind === 'saga' ? { ...status, kind: runWord(world) } : status
 }
 
 export function isFailing({ steps }: WorkflowStatus): boolean {

@@ -3,7 +3,6 @@ import type { CallOptions } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { withinTime } from '../../../core/block/within-time.ts'
 import { hasEnded, placeOf, runNumberOf, type RunRecord, stepKeyOf } from '../model/run-record.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import { erasePeriod, keptPeriods, readPeriod } from '../commits/periods.ts'
 import { updateIdIn } from '../model/values.ts'
 import type { RunStore } from '../storage/run-store.ts'
@@ -28,7 +27,7 @@ export async function erase(
   const { runs } = erasure
   for (;;) {
     const run = await runs.read(path, options)
-    const mayHaveStrays = mail === undefined && !keeps(erasure.world, 'run-periods')
+    const mayHaveStrays = mail === undefined
     if (run === undefined) return mayHaveStrays && (await erasePeriods(erasure, path, 1, options))
     const { record } = run
     if (mail !== undefined && record.parent?.mail !== mail) return false

@@ -2,8 +2,7 @@
 import { isStoreFull } from '../../../core/contracts/store-reserve.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import type { RunParts } from '../commits/run-parts.ts'
-import { placeOf, type ResumeChoices } from '../model/run-record.ts'
-import { awaitsRepair, isFailure } from '../model/run-rules.ts'
+import { awaitsRepair, isFailure, placeOf, type ResumeChoices } from '../model/run-record.ts'
 import type { LateSignal, RunChange, RunHead, RunStore } from '../storage/run-store.ts'
 import type { FoundRun, RunSearch } from '../storage/run-search.ts'
 
@@ -67,8 +66,8 @@ export async function needsResume(runs: RunStore, run: RunHead, options?: CallOp
 /** It failed by its code's decision, and not because a step ran out of attempts or a child failed. */
 export async function wasRefused(runs: RunStore, { path, record }: RunHead): Promise<boolean> {
   if (!isFailure(record) || record.hasExhaustedStep === true) return false
-  const { steps } = (await runs.read(path))?.record ?? record
-  return !steps.some(({ kind, state }) => kind === 'child' && state === 'failed')
+  const { steps, hasExhaustedStep } = (await runs.read(path))?.record ?? record
+  return !hasExhaustedStep && !steps.some(({ kind, state }) => kind === 'child' && state === 'failed')
 }
 
 /** `exhausted`: a step used up its attempts. `rejected`: the code gave up by itself. */

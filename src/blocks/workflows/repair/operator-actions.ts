@@ -9,6 +9,7 @@ import { Lifecycle } from '../model/lifecycle.ts'
 import { RunInbox } from '../commits/run-inbox.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import {
+  awaitsRepair,
   type CancelReason,
   type Child,
   hasEnded,
@@ -16,7 +17,6 @@ import {
   type RunRecord,
   type StepRecord,
 } from '../model/run-record.ts'
-import { awaitsRepair } from '../model/run-rules.ts'
 import { alarmingOf, warnOfUnresolved } from '../model/unresolved.ts'
 import { countWorkflow } from '../commits/workflow-trace.ts'
 import type { RunChange, RunCommit, RunHead } from '../storage/run-store.ts'

@@ -32,8 +32,7 @@ export function rerunOf({ world }: RunParts, record: RunRecord): RunRecord {
   return {
     ...successorOf(world, record),
     ...((hasEnded(record) || record.job === queuedJob) && newTurn(world, record.turn?.key)),
-    defaults: record.defaults,
-    setting: record.setting,
+    quirks: record.quirks,
     seed: record.seed ?? stepNonceOf(record),
     timeoutMs,
     deadlineMs: timeoutMs && world.clock.wallMs() + timeoutMs,

@@ -3,8 +3,14 @@ import type { CallOptions } from '../../../core/contracts/store.ts'
 import { cancelChild, runningChildren, interruptTask, stepNamed } from './operator-actions.ts'
 import { replaceRun, rerunOf, type RerunPlan } from './rerun.ts'
 import type { RunParts } from '../commits/run-parts.ts'
-import { hasEnded, placeOf, type RunRecord, type StepRecord, stepKeyOf } from '../model/run-record.ts'
-import { logFieldsOf } from '../model/run-word.ts'
+import {
+  hasEnded,
+  logFieldsOf,
+  placeOf,
+  type RunRecord,
+  stepKeyOf,
+  type StepRecord,
+} from '../model/run-record.ts'
 
 const loggedDrops = 20
 
@@ -34,7 +40,7 @@ export async function restart(
     if (!(await replaceRun(parts, found, restarted(parts, record, count), {}, options))) continue
     if (drops.length > 0)
       parts.world.logger.log('warn', 'a restart has dropped signals or updates; send them again', {
-        ...logFieldsOf(parts.world, path),
+        ...logFieldsOf(path),
         count: drops.length,
         waits: drops.slice(0, loggedDrops).join(', '),
       })

@@ -52,7 +52,7 @@ export async function resume(
     if (isStuck) new Lifecycle(new History(found), parts.world).retry(choices)
     const run = isStuck ? { next: record, undecided: [] } : await resumed(parts, found, choices, options)
     const next = skip ? withSkipped(run.next, skip) : run.next
-    const { undecided, ...plan } = await planOf(parts, path, { ...run, next }, options)
+    const { undecided, ...plan } = await planOf(parts, { ...run, next }, options)
     if (isDry) return undecided.length === 0 ? plan : { ...plan, undecided }
     assertDecided(path, undecided)
     if (await (isStuck ? retry(parts, path, options, choices) : replaceRun(parts, found, next, {}, options)))
@@ -161,12 +161,10 @@ async function resumed(
 /** Throws `conflict` if a child cannot be resumed. */
 async function planOf(
   parts: RunParts,
-  path: string,
   { next, undecided }: Resumed,
   options?: CallOptions,
 ): Promise<Required<Omit<RerunPlan, 'drops'>>> {
   const plan = { repeats: [] as string[], keeps: [] as string[], undecided: [...undecided] }
-  await assertWorkersResume(parts, path, next, options)
   for (const { name, state, child } of next.steps) {
     if (!undecided.includes(name)) plan[state === 'open' ? 'repeats' : 'keeps'].push(name)
     if (child?.state !== 'new') continue
@@ -175,7 +173,7 @@ async function planOf(
     const { record } = found
     if (!hasEnded(record) || record.state === 'completed' || startsAfresh(record)) continue
     const run = await resumed(parts, found, choicesWithin(next.choices, name), options)
-    const inner = await planOf(parts, child.path, run, options)
+    const inner = await planOf(parts, run, options)
     for (const list of ['repeats', 'keeps', 'undecided'] as const)
       plan[list].push(...inner[list].map((step) => `${name} > ${step}`))
   }
@@ -196,25 +194,6 @@ export async function hasFailedParent(runs: RunStore, path: string): Promise<boo
   const { parent } = (await runs.head(path))?.record ?? {}
   const { state } = (parent && (await runs.head(parent.path))?.record) ?? {}
   return state === 'aborted' || state === 'terminated'
-}
-
-/** Workers before 0.5 neither resume a child, nor keep the place of a step that is done again. */
-async function assertWorkersResume(
-  { jobs }: RunParts,
-  path: string,
-  next: RunRecord,
-  options: CallOptions = {},
-): Promise<void> {
-  const open = next.steps.filter(({ state }) => state === 'open')
-  if (!open.some(({ order, child, replaces }) => (order ?? replaces) !== undefined || child?.state === 'new'))
-    return
-  for await (const { program, althing = '0.3.0' } of jobs.workers?.(next.queue, options) ?? []) {
-    if (/^0\.[0-4]\./.test(althing))
-      throw cannotResume(
-        path,
-        `its children or compensated steps need workers of Althing 0.5; upgrade ${program}`,
-      )
-  }
 }
 
 function cannotResume(path: string, why: string): Error {

@@ -182,7 +182,7 @@ function wentOn(record: RunRecord, failed: StepRecord): boolean {
   return firstAfter(record, failed) < Infinity
 }
 
-/** The index of the first step that began after the function got this failure. Before 0.5, only the times tell. */
+/** The index of the first step that began after the function got this failure. Without `failedAt`, only the times tell. */
 function firstAfter({ steps }: RunRecord, { index, order, failedAt, endMs = 0 }: StepRecord): number {
   const later = order === undefined ? [] : steps.slice(failedAt ?? index + 1)
   return (

@@ -1,6 +1,6 @@
 // The user's own database, through the client that the user has. We load no driver.
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
-import { warnOfUnknownOptions } from '../../../core/contracts/known-options.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import {
   isSqlTransaction,
   queryThrough,
@@ -47,7 +47,7 @@ export interface SqlDatabase<Connection> {
 export interface SqlDatabaseOptions {
   /**
    * The schema for Althing's tables in this database, where your migrations leave them alone. Existing tables move
-   * there. By default they stay, and `compatibility: '0.5'` creates new ones in `althing` instead of `public`.
+   * there. By default they stay, and new ones are created in `althing` instead of `public`.
    */
   readonly schema?: string
 }
@@ -132,7 +132,7 @@ export function postgres(
 export function postgres(pool: { connect(): Promise<PooledPostgres> }): SqlDatabase<PostgresConnection>
 export function postgres(source: object, options?: SqlDatabaseOptions): SqlDatabase<unknown> {
   // `pools.map(postgres)` passes an index.
-  warnOfUnknownOptions(Object(options), ['schema'])
+  assertKnownOptions(Object(options), ['schema'])
   const schema = options?.schema
   if (schema !== undefined && !(typeof schema === 'string' && /^[a-z_][a-z\d_]{0,62}$/.test(schema)))
     throw invalidArgument('schema', schema, "up to 63 lower-case letters, digits and '_'")

@@ -5,9 +5,8 @@ import type { SqlDatabase } from './sql-database.ts'
 import { SqlTable } from './sql-table.ts'
 import type { SqlTransactionSettings } from './transaction-options.ts'
 import { textWithin } from '../model/bugs.ts'
-import { valueIn } from '../model/values.ts'
-import type { DateSetting } from '../../../core/contracts/values.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
+import { payloadBytesMax, valueIn } from '../model/values.ts'
+import type { ValueDialect } from '../../../core/contracts/values.ts'
 import { sqlFailureOf } from '../../../core/contracts/sql-transaction.ts'
 
 interface Row {
@@ -43,12 +42,12 @@ export class SqlSteps<Connection> {
     signal: AbortSignal,
     work: (connection: Connection) => unknown,
     settings?: SqlTransactionSettings,
-    dates: DateSetting = this.#table.world,
+    dialect?: ValueDialect,
   ): Promise<unknown> {
     return this.#withRow(key, { ...settings, signal }, async (connection, row) => {
       if (row?.result === null) throw reject('the SQL step was abandoned, and can no longer commit')
       if (row !== undefined) return valueIn(row.result)
-      const result = textWithin(dates, 'its result', await work(connection))
+      const result = textWithin('its result', await work(connection), payloadBytesMax, dialect)
       await this.#table.afterWork(
         connection,
         'update TABLE set result = ? where id = ?',
@@ -58,7 +57,7 @@ export class SqlSteps<Connection> {
       signal.throwIfAborted()
       return valueIn(result)
     }).catch((error: unknown) => {
-      throw violatesConstraint(error) && !keeps(dates, 'sql-constraints') ? reject(error as Error) : error
+      throw violatesConstraint(error) ? reject(error as Error) : error
     })
   }
 

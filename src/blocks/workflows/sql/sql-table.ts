@@ -14,7 +14,6 @@ import { withinTime } from '../../../core/block/within-time.ts'
 import type { SqlDatabase, SqlValue } from './sql-database.ts'
 import { placeTable } from './table-schema.ts'
 import type { SqlTransactionSettings } from './transaction-options.ts'
-import { runWord } from '../model/run-word.ts'
 
 export interface TableOptions {
   /** The table name, of letters, digits and `_`. The table is created if it is missing. */
@@ -109,18 +108,6 @@ export class SqlTable<Connection> {
     const table = new SqlTable(this.world, this.database, this.#unqualifiedName, schema)
     table.#place = this.#place
     return table
-  }
-
-  /** Another schema's table of this name, if the transaction's `search_path` finds one first. Call it on a qualified table. */
-  async shadowIn(connection: Connection): Promise<SqlTable<Connection> | undefined> {
-    const name = this.#unqualifiedName
-    if (name === this.name) return undefined
-    const sql = `select relnamespace::regnamespace::text as schema from pg_class where oid = to_regclass('${name}')`
-    const [found] = (await this.database.query(withoutPlugins(connection), sql, [])).rows as readonly {
-      schema: string
-    }[]
-    const table = found && new SqlTable(this.world, this.database, name, found.schema)
-    return table?.name === this.name ? undefined : table
   }
 
   /** Checks a transaction that the user opened. A pool runs statements too, but outside the transaction. */
@@ -267,8 +254,7 @@ export class SqlTable<Connection> {
           continue
         }
         const mayRestart = conflicts < conflictsMax && (!hasBegun || settings.isolation !== undefined)
-        if (!mayRestart || !conflictStates.includes(sqlFailureOf(error).state))
-          throw withIsolationHint(this.world, error)
+        if (!mayRestart || !conflictStates.includes(sqlFailureOf(error).state)) throw withIsolationHint(error)
         await pause(
           this.world,
           backoffMs(this.world.random, { minMs: 2, maxMs: 200 }, conflicts),
@@ -324,12 +310,12 @@ function marks(values: readonly unknown[]): string {
   return values.map(() => '?').join(', ')
 }
 
-function withIsolationHint(world: World, error: unknown): unknown {
+function withIsolationHint(error: unknown): unknown {
   const { state, message } = sqlFailureOf(error)
   if (state !== '25001' || !/isolation|characteristics/i.test(message)) return error
   return new AlthingError(
     'invalid-argument',
-    `cannot change the isolation level of a transaction that has begun; pass an option such as { isolation: 'serializable' } to ${runWord(world)}.transaction or inbox.once`,
+    `cannot change the isolation level of a transaction that has begun; pass an option such as { isolation: 'serializable' } to workflow.transaction or inbox.once`,
     { outcome: 'none', cause: error, details: { field: 'isolation' } },
   )
 }

@@ -1,6 +1,5 @@
 // Migration tools drop the tables in `public` that they do not know, so ours go to another schema.
-// Version 0.3 looks only along the `search_path`, and finds a view there. See docs/decisions/0154-defaults-that-0-5-leaves-alone.md.
-import { keeps } from '../../../core/contracts/compatibility.ts'
+// A table that moves leaves a view on the `search_path`. See docs/decisions/0154-defaults-of-the-store-topics-and-caches.md.
 import { sqlFailureOf, sqlLibraryOf, withoutPlugins } from '../../../core/contracts/sql-transaction.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { SqlDatabase } from './sql-database.ts'
@@ -29,7 +28,7 @@ export async function placeTable<Connection>(
   const { schema = 'althing' } = database
   const [home, isChosen] = [`"${schema}".${name}`, database.schema !== undefined]
   // A name of the user's could clash with a table of the store.
-  const startsAtHome = isChosen || (name.startsWith('althing_') && !keeps(world, 'sql-schema'))
+  const startsAtHome = isChosen || name.startsWith('althing_')
   const inspect = async (connection: Connection): Promise<Found> =>
     (await database.query<Found>(withoutPlugins(connection), inspection(schema, name, isChosen)))
       .rows[0] as Found
@@ -86,7 +85,7 @@ left join pg_class h on h.relnamespace = n.oid and h.relname = lower('${name}')
   and (${isChosen} or obj_description(h.oid, 'pg_class') = '${mark}') and exists (select from pg_attribute where attrelid = h.oid and attname = 'due_ms')`
 }
 
-/** Takes over the table that a process of version 0.3 created while there was no view. */
+/** Takes over the rows of a second table on the `search_path`, which was created while there was no view. */
 function merge(name: string, home: string, definition: string): string[] {
   const columns = definition.match(/\w+(?= (varchar|text|integer|bigint))/g)?.join(', ')
   const order = definition.includes('serial') ? 'order by seq' : ''

@@ -1,5 +1,4 @@
-// The data of the jobs in a workflow's queue, which workers of older releases take too. Those of 0.4 and 0.5 run the
-// workflow for any string, and store any `record` as a run that begins at once. They put all other jobs back.
+// The data of the jobs in a workflow's queue.
 import type { RunRecord } from '../model/run-record.ts'
 import type { RepeatedStart, Staged, Wake } from './run-jobs.ts'
 

@@ -41,13 +41,13 @@ export interface RunJob {
   slots?: LentSlots
 }
 
-/** The data of a job that starts a workflow. It is not a string, so workers of version 0.2 put the job back. */
+/** The data of a job that starts a workflow. */
 export interface StagedStart {
   readonly path: string
   readonly record: RunRecord
 }
 
-/** The data of the jobs that deliver a signal. It has no `record`, so workers of version 0.3 put them back. */
+/** The data of the jobs that deliver a signal. */
 export interface StagedSignal {
   readonly path: string
   readonly signal: Readonly<Record<'queue' | 'name' | 'value' | 'key', string>>
@@ -92,7 +92,7 @@ export interface Wake {
   readonly priority?: number
   /** True if the job starts a workflow. A full store refuses such jobs. */
   readonly isNewWork?: boolean
-  /** True for the timer of a delayed run, which workers of older releases must not take. */
+  /** True for the timer of a delayed run. */
   readonly isStartTimer?: boolean
   /** Adds a job to the queue of turns as well, with the same priority. */
   readonly turn?: RunRecord['turn']
@@ -154,8 +154,6 @@ export interface RunJobs {
     jobs: readonly StagedJob[],
     options: WriteOptions,
   ): Promise<boolean>
-  /** Whether the user's transaction can add jobs, and sees the latest runs. */
-  canJoin?(transaction: SqlTransaction, queue: string): Promise<boolean | undefined>
   /** Like `staged`, as the user's transaction sees it. */
   stagedIn?(transaction: SqlTransaction, queue: string, path: string): Promise<StagedStart | undefined>
   /** Reads the job that starts a workflow, if it has committed and no worker has finished it. */

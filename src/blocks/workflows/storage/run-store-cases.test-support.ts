@@ -69,7 +69,6 @@ class Fixture {
   }
 
   record(fields: Partial<RunRecord> = {}): RunRecord {
-    const marks = { checkedFrom: 0, release: '0.3', defaults: '0.5' } as const
     const nonce = randomId(this.app.world, 16)
     return {
       kind: 'saga',
@@ -80,7 +79,7 @@ class Fixture {
       keepMs,
       queue,
       steps: [],
-      ...marks,
+      checkedFrom: 0,
       ...fields,
     }
   }
@@ -433,7 +432,7 @@ const outside: Record<string, Case> = {
   async "the user's writes commit with the step, unless what they read has changed"(f) {
     const run = await f.start()
     const add = async (between?: () => Promise<unknown>) => {
-      const passenger = f.runs.transaction({})
+      const passenger = f.runs.transaction()
       passenger.put('count', ((await passenger.get<number>('count')) ?? 0) + 1)
       await between?.()
       run.changed.add((run.record.steps[0] = stepAt(0, { result: String(between !== undefined) })))
@@ -441,7 +440,7 @@ const outside: Record<string, Case> = {
     }
     const meddle = () => f.app.store.txn({ then: [{ op: 'put', key: 'count', value: bytesFromText('1') }] })
     expect([await add(), await add(meddle)]).toEqual([true, false])
-    expect([await f.runs.transaction({}).get('count'), (await f.read()).record.steps[0]?.result]).toEqual([
+    expect([await f.runs.transaction().get('count'), (await f.read()).record.steps[0]?.result]).toEqual([
       1,
       'false',
     ])

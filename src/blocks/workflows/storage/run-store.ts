@@ -5,7 +5,6 @@
 import { keySegment } from '../../../core/block/names.ts'
 import type { SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
 import type { CallOptions, Fence, WriteOptions } from '../../../core/contracts/store.ts'
-import type { DateSetting } from '../../../core/contracts/values.ts'
 import type { CancelReason, RunEnd, RunRecord, StepRecord } from '../model/run-record.ts'
 import type { StoredError } from '../../../core/retries/stored-error.ts'
 import type { RunJob, Wake } from './run-jobs.ts'
@@ -70,12 +69,8 @@ export interface InboxReader {
   readonly exists: boolean
   /** The start of its task has shown signals that `read` has not returned yet. */
   readonly hasUnread: boolean
-  /** Signals in the form of 0.1, by name. There is one of each name, and it stays until the run ends. */
+  /** Signals that were stored by name instead of queued. There is one of each name, and it stays until the run ends. */
   readonly named: ReadonlyMap<string, string>
-  /** The length below which another signal fits into that form. 0 if this store lacks it. */
-  readonly namedRoom: number
-  /** Whether it has signals other than those. */
-  readonly isQueued: boolean
   see(task: TaskStart): void
   /** The entries since the last read, oldest first. One call at a time. The caller holds `heldCount`, and those that `isKnown`. */
   read(heldCount: number, isKnown: (id: string) => boolean): Promise<InboxEntry[]>
@@ -131,8 +126,6 @@ export type RunChange =
   /** Asks for a rollback. The run itself stays as it is. */
   | { readonly do: 'cancel'; readonly path: string; readonly reason: CancelReason }
   | { readonly do: 'send'; readonly path: string; readonly id: string; readonly signal: StoredSignal }
-  /** Refused if another such signal has come since `inbox` was read. */
-  | { readonly do: 'send-named'; readonly inbox: InboxReader; readonly name: string; readonly value: string }
   /** Removes an entry that `InboxReader.read` has returned. */
   | { readonly do: 'take'; readonly path: string; readonly id: string; readonly signal: StoredSignal }
   /** Notes on a failing or failed run. They go with it. A run keeps a bounded number of signals. */
@@ -217,7 +210,7 @@ export interface RunStore {
   /** Stops a task of this run that has no job. The run gets one shortly afterwards. */
   interrupt?(run: RunHead): Promise<void>
   /** For `RunCommit.passenger`. */
-  transaction(setting: DateSetting): StoreChanges
+  transaction(): StoreChanges
 
   hasReceipt(id: string): Promise<boolean>
   reply(id: string): Promise<UpdateReply | undefined>

@@ -113,7 +113,7 @@ export interface RunFormat {
   rehearse(): Promise<RaiseOutcome>
   /** Creates or updates the tables, without using them. */
   prepare(): Promise<void>
-  /** Creates the tables, and raises the store's level. Older releases can then write no run. Idempotent. */
+  /** Creates the tables, and raises the store's level. Nobody can then write a run to the keys. Idempotent. */
   raise(onlyIfNew: boolean): Promise<RaiseOutcome>
   /** For a migration from or to a store whose level is raised. */
   contents(): RunContents

@@ -1,7 +1,5 @@
 import { deleteKey, writtenAt } from '../../../core/block/key-operations.ts'
 import type { Compare, Operation, Store } from '../../../core/contracts/store.ts'
-import type { DateSetting } from '../../../core/contracts/values.ts'
-import type { World } from '../../../core/contracts/world.ts'
 import { plainCodec } from '../../../core/store/codecs.ts'
 import { keyFrom } from '../../../core/store/keys.ts'
 import { endTxn, type EndWrites } from '../../../core/store/user-txn.ts'
@@ -9,19 +7,11 @@ import { endTxn, type EndWrites } from '../../../core/store/user-txn.ts'
 /** Reads and writes JSON values of `althing.store`. The writes happen together at the end; if a value that was read has changed, the function runs again. */
 export class StoreChanges {
   readonly #store: Pick<Store, 'range' | 'txn'>
-  readonly #world: Pick<World, 'compatibility'>
-  readonly #dates: DateSetting
   readonly #values = new Map<string, Uint8Array | undefined>()
   readonly #writes = new Map<string, Operation>()
   readonly #compare: Compare[] = []
 
-  constructor(
-    store: Pick<Store, 'range' | 'txn'>,
-    world: Pick<World, 'compatibility'> = {},
-    dates: DateSetting = world,
-  ) {
-    this.#dates = dates
-    this.#world = world
+  constructor(store: Pick<Store, 'range' | 'txn'>) {
     this.#store = store
   }
 

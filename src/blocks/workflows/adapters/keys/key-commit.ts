@@ -19,6 +19,8 @@ import {
   type Store,
 } from '../../../../core/contracts/store.ts'
 import type { World } from '../../../../core/contracts/world.ts'
+import { reasonTexts } from '../../migrations/record-codes.ts'
+import { upgradeRun } from '../../migrations/upgrade-run.ts'
 import { hasEnded, type RunRecord } from '../../model/run-record.ts'
 import { type RareState, rareStatesOf } from '../../model/run-states.ts'
 import { isLarge } from '../../model/values.ts'
@@ -50,7 +52,6 @@ import {
   PagedRun,
   readHeads,
 } from './paged-run.ts'
-import { asListed, reasonTexts, type StoredRecord, withoutCodes } from './record-codes.ts'
 import {
   endedRuns,
   keptSignalsOf,
@@ -62,6 +63,7 @@ import {
 } from './run-keys.ts'
 import { entriesOf, entriesOfEnded, relist } from './run-lists.ts'
 import { reindex, unindex } from './state-index.ts'
+import { asListed, encodeRecord, type StoredRecord } from './stored-record.ts'
 
 export interface KeyParts {
   readonly store: Store
@@ -167,7 +169,8 @@ export class KeyCommit {
     if (change.do === 'note-signal') {
       const range = lateSignalsOf(change.run.record)
       const isFull = (await store.range({ ...range, countOnly: true }, options)).count >= maxLateSignals
-      return { compare: [], then: isFull ? [] : [putJson(range.key + change.signal.id, change.signal)] }
+      const note = putJson(range.key + change.signal.id, change.signal)
+      return { compare: [], then: isFull ? [] : [note, ...expireNotes(change.run.record)] }
     }
     if (change.do !== 'end' && change.do !== 'continue') return undefined
     const { path, record } = change.run
@@ -192,13 +195,13 @@ export class KeyCommit {
         throw refusal('timeout', 'storing the input of the workflow took more than an hour')
     return {
       compare,
-      then: [putJson(keys.open + path, withoutCodes(head)), ...expiry.map(({ key }) => deleteKey(key))],
+      then: [putJson(keys.open + path, encodeRecord(head)), ...expiry.map(({ key }) => deleteKey(key))],
     }
   }
 
   async #stageSteps({ run, record }: Change<'replace'>, options: CallOptions | undefined): Promise<Write> {
     const next = unwrittenRun(run.path, record)
-    const put = putJson(keys.open + run.path, withoutCodes(next.head()))
+    const put = putJson(keys.open + run.path, encodeRecord(next.head()))
     for (let pages = next.takeOverflow(); pages.length > 0; pages = next.takeOverflow())
       await this.#parts.store.txn({ then: pages }, options)
     if (next.isLong) this.#cleanUp = { compare: [], then: deleteHistory(next.record) }
@@ -212,11 +215,10 @@ export class KeyCommit {
     if (change.do === 'end') return this.#end(change)
     if (change.do === 'take')
       return void this.#minor.push(...deleteSignal(change.path, change.id, change.signal))
-    if (change.do === 'send-named')
-      return this.#include((change.inbox as KeyInbox).putNamed(change.name, change.value))
     if (change.do === 'continue') {
       const run = change.run as PagedRun
-      if (staged === undefined) then.push(putJson(keys.open + run.path, asListed(change.record)))
+      if (staged === undefined)
+        then.push(putJson(keys.open + run.path, encodeRecord(asListed(change.record))))
       then.push(...this.#releases, ...deleteHistory(run.head()))
       return this.#reindex(run, change.record)
     }
@@ -237,7 +239,7 @@ export class KeyCommit {
     const run = given as PagedRun
     if (isRetried === true) run.markRetried()
     const head = Object.assign(run.head(), fields, listedMark)
-    this.saved = jsonBytes(withoutCodes(head))
+    this.saved = jsonBytes(encodeRecord(head))
     this.#then.push({ op: 'put', key: keys.open + run.path, value: this.saved })
     const wasParked = run.indexed.includes('parked')
     this.#reindex(run, head)
@@ -251,8 +253,8 @@ export class KeyCommit {
     const { path } = run
     const result = end.result && run.stored(end.result)
     // Whoever terminates a run does not hold its job, and so must add no pages.
-    const head = end.state === 'terminated' ? recordIn<StoredRecord>(run.kv) : run.head()
-    // With `pages`, every release deletes the signals together with the record.
+    const head = end.state === 'terminated' ? upgradeRun(recordIn<StoredRecord>(run.kv)) : run.head()
+    // With `pages`, the signals are deleted together with the record.
     const kept = this.#hasKeptSignals && ({ pages: head.pages ?? 0, hasKeptSignals: true } as const)
     const ended = { ...head, ...listedMark, ...kept, ...end, result }
     const untilMs = world.clock.wallMs() + ended.keepMs
@@ -261,7 +263,7 @@ export class KeyCommit {
       ...(ended.state === 'completed' ? [] : [deleteKey(keys.cancels + path)]),
       ...(inbox === 'empty' ? [] : inbox === 'clear' ? deleteInbox(path) : [deleteKey(keys.signals + path)]),
       ...this.#releases,
-      ...endedRuns.put(path, withoutCodes(ended), untilMs),
+      ...endedRuns.put(path, encodeRecord(ended), untilMs),
       ...expireHistory(ended, untilMs),
       ...outputWake(world, jobs, path, ended),
     )
@@ -297,6 +299,12 @@ function unwrittenRun(path: string, record: RunRecord): PagedRun {
   })
 }
 
+/** Notes expire with the history, but a run with quirks may have ended without scheduling that. */
+function expireNotes(record: StoredRecord): Operation[] {
+  const { quirks, until } = record
+  return quirks === undefined || until === undefined ? [] : expireHistory(record, Number(until))
+}
+
 function needsStaging(change: RunChange): boolean {
   if (change.do === 'start') return change.replacesEnded ?? isLarge(change.record.input)
   if (change.do === 'send') return needsAttachment(change.signal)
@@ -311,7 +319,7 @@ function operationsOf(change: RunChange, isStaged: boolean): Operation[] {
       const { path, record } = change
       const ended = change.replacesEnded ? [deleteKey(keys.ended + path)] : []
       return [
-        ...(isStaged ? [] : [putJson(keys.open + path, withoutCodes(asListed(record)))]),
+        ...(isStaged ? [] : [putJson(keys.open + path, encodeRecord(asListed(record)))]),
         ...ended,
         ...ownerMark(path, record),
       ]
@@ -330,7 +338,7 @@ function operationsOf(change: RunChange, isStaged: boolean): Operation[] {
     case 'send':
       return isStaged ? [] : putSignal(change.path, change.id, change.signal)
     case 'note-cancel':
-      return [putJson(lateCancelOf(change.run.record), {})]
+      return [putJson(lateCancelOf(change.run.record), {}), ...expireNotes(change.run.record)]
     case 'receipt':
       return receipts.put(change.id, change.value ?? {}, change.untilMs)
     case 'reply':

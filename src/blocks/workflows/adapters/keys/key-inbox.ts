@@ -31,7 +31,6 @@ export interface KeyedTaskStart extends TaskStart {
 const entriesPerRequest = 32
 /** Writes of the inbox before its signals are counted. One write may bring dozens. */
 const countedFrom = 16
-const namedBytesMax = 256 * 1024
 
 export const entryKey = (path: string, id: string): string => `${keys.mail}${path}/${id}`
 
@@ -91,7 +90,7 @@ function putParts(path: string, attachment: string, whole: StoredSignal): Operat
   return partsOf(JSON.stringify(whole)).map((part, i) => putJson(key + String(i).padStart(4, '0'), part))
 }
 
-/** An earlier version cannot parse this value, so it leaves the job to another worker. */
+/** The entry that stands for an attachment. */
 function stubOf({ signal, value = '' }: StoredSignal, attachment: string): KeyedSignal {
   return { signal, value: signal === undefined ? '@' : value, attachment }
 }
@@ -106,7 +105,6 @@ export class KeyInbox implements InboxReader {
   #readRevision = 0
   #readVersion = 0
   #namedRevision = 0
-  #namedBytes = 0
 
   constructor(store: Store, reads: SharedReads, path: string) {
     this.#store = store
@@ -118,16 +116,8 @@ export class KeyInbox implements InboxReader {
     return this.#seenRevision + this.#namedRevision > 0
   }
 
-  get isQueued(): boolean {
-    return this.#seenRevision > 0
-  }
-
   get hasUnread(): boolean {
     return this.#seenRevision !== this.#readRevision
-  }
-
-  get namedRoom(): number {
-    return namedBytesMax - this.#namedBytes
   }
 
   get isUnchanged(): Compare[] {
@@ -145,16 +135,9 @@ export class KeyInbox implements InboxReader {
   seeKeys(inbox: KeyValue | undefined, named: KeyValue | undefined): this {
     this.named = new Map(named && recordIn<[string, string][]>(named))
     this.#namedRevision = named?.modRevision ?? 0
-    this.#namedBytes = named?.value.length ?? 0
     this.#seenRevision = inbox?.modRevision ?? 0
     this.#seenVersion = inbox?.version ?? 0
     return this
-  }
-
-  putNamed(name: string, value: string): Write {
-    const key = keys.signals + this.#path
-    const then = [putJson(key, [...new Map(this.named).set(name, value)])]
-    return { compare: [writtenAt(key, this.#namedRevision)], then }
   }
 
   async holds(count: number, options?: CallOptions): Promise<boolean> {
@@ -180,7 +163,7 @@ export class KeyInbox implements InboxReader {
     return entries
   }
 
-  /** Each write of the inbox names its entries, but those of 0.3 hold only 0. Undefined if it is better to read all. */
+  /** Each write of the inbox names its entries, or holds only 0. Undefined if it is better to read all. */
   async #newIds(inbox: KeyValue, max: number): Promise<Set<string> | undefined> {
     if (inbox.version - this.#readVersion > max) return undefined
     const ids = new Set<string>()

@@ -120,7 +120,7 @@ export class KeyPage {
     yield this.#newestOf(await this.#records(paths))
   }
 
-  /** The lists of any state go first, since they stay right when a worker of an earlier release ends a run. */
+  /** The lists of any state go first, since they stay right when a run has ended without moving its entries. */
   async #shortLabelList(): Promise<string[] | undefined> {
     for (const state of this.#listed ? (['any', this.#listed] as const) : (['any'] as const))
       for (const label of this.#labels) {

@@ -19,7 +19,7 @@ import type {
   Store,
   WriteOptions,
 } from '../../../../core/contracts/store.ts'
-import type { DateSetting } from '../../../../core/contracts/values.ts'
+import { cancelReasonIn } from '../../migrations/record-codes.ts'
 import { type CancelReason, lostSteps, type RunRecord } from '../../model/run-record.ts'
 import type { RunJob, Wake } from '../../storage/run-jobs.ts'
 import type {
@@ -45,7 +45,7 @@ import { KeySearch } from './key-search.ts'
 import type { KeyedJobs, Write } from '../../storage/keyed-jobs.ts'
 import { unlistExpired } from './list-repair.ts'
 import { endedHistories, headIn, isUnchanged, type KeyedHead, PagedRun, readResult } from './paged-run.ts'
-import { asListed, cancelReasonIn, withCodes } from './record-codes.ts'
+import { asListed, decodeRecord, encodeRecord } from './stored-record.ts'
 import { endedRuns, keys, lateCancelOf, lateSignalsOf, receipts, updateReplies } from './run-keys.ts'
 
 /** Runs in the keys of any store, in the form that every release reads. */
@@ -128,7 +128,11 @@ export class KeyRunStore implements RunStore {
 
   started(path: string, record: RunRecord): StoredRun {
     const stored = asListed(record)
-    return new PagedRun({ path, record: stored, kv: { key: keys.open + path, value: jsonBytes(stored) } })
+    return new PagedRun({
+      path,
+      record: stored,
+      kv: { key: keys.open + path, value: jsonBytes(encodeRecord(stored)) },
+    })
   }
 
   reuse(run: StoredRun, head: RunHead): boolean {
@@ -173,8 +177,8 @@ export class KeyRunStore implements RunStore {
     return revision !== undefined
   }
 
-  transaction(setting: DateSetting): StoreChanges {
-    return new StoreChanges(this.#store, {}, setting)
+  transaction(): StoreChanges {
+    return new StoreChanges(this.#store)
   }
 
   async hasReceipt(id: string): Promise<boolean> {
@@ -257,7 +261,7 @@ export class KeyRunStore implements RunStore {
     return {
       async record(path) {
         const value = (await read(keys.open + path)) ?? (await read(keys.ended + path))
-        return value && withCodes(JSON.parse(textFromBytes(value)) as RunRecord)
+        return value && decodeRecord(JSON.parse(textFromBytes(value)) as RunRecord)
       },
       hasReceipt: async (id) => (await read(keys.sent + id)) !== undefined,
     }

@@ -3,8 +3,7 @@ import { readKeys, recordIn } from '../../../../core/block/key-operations.ts'
 import { keySegment, nameOfSegment } from '../../../../core/block/names.ts'
 import type { CallOptions, Store } from '../../../../core/contracts/store.ts'
 import { storedSegments } from '../../../../core/messages/stored-names.ts'
-import { placeOf } from '../../model/run-record.ts'
-import { isFailure } from '../../model/run-rules.ts'
+import { isFailure, placeOf } from '../../model/run-record.ts'
 import type {
   FoundRun,
   OpenCounts,

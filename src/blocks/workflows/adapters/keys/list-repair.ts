@@ -1,4 +1,4 @@
-// Brings the lists into line with the records, after expiry and after the writes of earlier releases.
+// Brings the lists into line with the records, after expiry and after writes that left their entries out.
 import { sortable } from '../../../../core/block/expiry.ts'
 import { deleteKey, isAbsent, putJson, readKeys } from '../../../../core/block/key-operations.ts'
 import { type Compare, limitsOf, type Store } from '../../../../core/contracts/store.ts'

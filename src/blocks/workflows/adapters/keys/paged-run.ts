@@ -7,21 +7,28 @@ import { deleteKey, putJson, readKeys, recordIn, writtenAt } from '../../../../c
 import { readWholeRange } from '../../../../core/block/range-pages.ts'
 import type { CallOptions, Compare, KeyValue, Operation, Store } from '../../../../core/contracts/store.ts'
 import { inChunks } from '../../../../core/messages/in-chunks.ts'
+import { stepWithoutCodes, withCodes } from '../../migrations/record-codes.ts'
+import { upgradeFromSteps } from '../../migrations/upgrade-run.ts'
 import { resetFailures } from '../../model/lifecycle.ts'
-import { type Attempts, type StepRecord, stepNonceOf, unknownRun } from '../../model/run-record.ts'
-import { awaitsRepair } from '../../model/run-rules.ts'
+import {
+  type Attempts,
+  awaitsRepair,
+  stepNonceOf,
+  type StepRecord,
+  unknownRun,
+} from '../../model/run-record.ts'
 import { isSettled, type RareState, rareStatesOf, workInFlight } from '../../model/run-states.ts'
 import { isLarge } from '../../model/values.ts'
 import type { RunHead, StoredRun } from '../../storage/run-store.ts'
 import { inRounds } from './in-rounds.ts'
-import { stepWithoutCodes, type StoredRecord, withCodes } from './record-codes.ts'
 import { endedRuns, historyPrefixOf, keys, transactionsPrefix } from './run-keys.ts'
+import { decodeRecord, type StoredRecord } from './stored-record.ts'
 import { joinParts, partsOf, referencedPages, referenceTo } from './value-parts.ts'
 
 export interface Page {
   readonly input?: string
   readonly steps?: readonly StepRecord[]
-  /** A part of a large value. Such a page has no `steps`, so a worker of version 0.2 fails on it and leaves the job to another. */
+  /** A part of a large value. */
   readonly text?: string
 }
 
@@ -46,7 +53,7 @@ export interface KeyedHead extends RunHead {
 /** Takes the key of an open or ended record. */
 export function headIn(kv: KeyValue): KeyedHead {
   const path = kv.key.slice((kv.key.startsWith(keys.open) ? keys.open : keys.ended).length)
-  return { path, record: withCodes(recordIn(kv)), kv }
+  return { path, record: decodeRecord(recordIn(kv)), kv }
 }
 
 export function isUnchanged(run: RunHead): Compare {
@@ -132,7 +139,7 @@ export class PagedRun implements StoredRun, KeyedHead {
       for (const step of page.steps ?? []) byName.set(step.name, step)
     }
     for (const step of head.steps) {
-      // Version 0.1.0 kept all steps in the record, without an index.
+      // A stored step without an index follows all the others.
       step.index ??= byName.size
       byName.set(step.name, step)
       this.changed.add(step)
@@ -141,8 +148,7 @@ export class PagedRun implements StoredRun, KeyedHead {
     for (const step of steps) step.result &&= this.#loaded(step.result, pages)
     this.record = { ...head, input: this.#loaded(input, pages), steps }
     this.record.result &&= this.#loaded(this.record.result, pages)
-    if (pages.length > 0) withCodes(this.record)
-    if (head.checkedFrom === undefined && steps.length > 0) this.record.rules = '0.1'
+    if (pages.length > 0) upgradeFromSteps(withCodes(this.record))
     this.indexed = rareStatesOf(this.record)
   }
 
@@ -191,8 +197,8 @@ export class PagedRun implements StoredRun, KeyedHead {
   /** The record as it is to be stored, after or together with {@link unwritten}. */
   head(): StoredRecord {
     const { record } = this
-    // A worker of version 0.1.0 may be driving it, and would run the steps in pages again.
-    if (record.checkedFrom === undefined) return { ...record, steps: record.steps.map(stepWithoutCodes) }
+    // No worker has begun it, so it has no steps, and its input stays where it is.
+    if (record.checkedFrom === undefined) return { ...record }
     if (!this.#isInputPaged && record.input.length > settledMax) {
       this.#isInputPaged = true
       this.#addPage({ input: this.stored(record.input), steps: [] })

@@ -1,12 +1,12 @@
 // Gives runs from the tables the form of the keys, for a migration to another store. `take-out.ts` is the other direction.
 import { putJson } from '../../../../core/block/key-operations.ts'
 import type { Operation } from '../../../../core/contracts/store.ts'
+import { reasonTexts } from '../../migrations/record-codes.ts'
 import { hasEnded } from '../../model/run-record.ts'
 import type { InboxEntry } from '../../storage/run-store.ts'
 import type { StoredReceipt, WholeRun } from '../../storage/run-tables.ts'
 import { needsAttachment, putAttached, putSignal } from './key-inbox.ts'
 import { expireHistory, PagedRun } from './paged-run.ts'
-import { asListed, reasonTexts, withoutCodes } from './record-codes.ts'
 import {
   endedRuns,
   keptSignalsOf,
@@ -18,6 +18,7 @@ import {
 } from './run-keys.ts'
 import { entriesOf, relist } from './run-lists.ts'
 import { reindex } from './state-index.ts'
+import { asListed, encodeRecord } from './stored-record.ts'
 
 /** Signals are ordered by their revisions, so each list of writes must commit after the one before. */
 export function putRun(whole: WholeRun): Operation[][] {
@@ -49,12 +50,12 @@ function putRecord({ run: { path, record }, untilMs = 0 }: WholeRun): Operation[
   const run = new PagedRun({ path, record: asListed(record), kv: { key, value: new Uint8Array() } })
   const result = record.result && run.stored(record.result)
   const head = { ...run.head(), result }
-  if (!hasEnded(record)) return [...run.unwritten, putJson(key, withoutCodes(head))]
-  // With `pages`, every release deletes the signals together with the record.
+  if (!hasEnded(record)) return [...run.unwritten, putJson(key, encodeRecord(head))]
+  // With `pages`, the signals are deleted together with the record.
   if (record.hasKeptSignals) head.pages ??= 0
   return [
     ...run.unwritten,
-    ...endedRuns.put(path, withoutCodes(head), untilMs),
+    ...endedRuns.put(path, encodeRecord(head), untilMs),
     ...expireHistory(head, untilMs),
   ]
 }

@@ -55,7 +55,6 @@ import {
 } from '../../storage/run-jobs.ts'
 import { repeatData } from '../../../queues/repeats.ts'
 import { type JobData, stagedText, wakeText, workIn } from '../../storage/job-data.ts'
-import { keeps } from '../../../../core/contracts/compatibility.ts'
 import { MisfitJobs } from './misfit-jobs.ts'
 import { StickyJobs } from './sticky-jobs.ts'
 import { KeyTurns } from '../../storage/key-turns.ts'
@@ -71,8 +70,8 @@ interface Due extends Write {
 const runQueue = {
   perKey: { concurrency: 1 },
   attempts: 1_000,
-  backoff: { first: 100, most: 5_000 },
-  results: { most: 0 },
+  backoff: { first: 100, max: 5_000 },
+  results: { max: 0 },
 }
 const againMs = 500
 
@@ -105,7 +104,6 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
 
   /** Only a worker passes settings: an outbox adds jobs to the application's queues. */
   queue(name: string, settings?: typeof runQueue): Queue<string> {
-    this.#link(name).excludesOldWorkers = true
     // A run's jobs only wake it, so a postponed one must not delay the next.
     if (settings) this.#link(name).keepsPlaces = false
     const key = `${settings ? 'worker' : 'producer'} ${name}`
@@ -121,8 +119,6 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
   async write(write: Write, wake: Wake, options: WriteOptions = {}): Promise<boolean> {
     const { store } = this.#options
     const link = this.#link(wake.queue)
-    link.excludesOldWorkers = true
-    JobIntake.of(link).interop.used()
     const addition = jobOf(link, wake, wakeText(wake))
     const turn = wake.turn && this.#turnOf(wake, wake.turn)
     try {
@@ -141,7 +137,6 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
 
   additionsOf(wake: Wake): NonNullable<Due['turn']>[] {
     const link = this.#link(wake.queue)
-    link.excludesOldWorkers = true
     const own = { queue: link.queue, job: jobOf(link, wake, wakeText(wake)).job }
     return wake.turn === undefined ? [own] : [own, this.#turnOf(wake, wake.turn)]
   }
@@ -176,14 +171,12 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
     { key, job }: NonNullable<Wake['turn']>,
   ): NonNullable<Due['turn']> {
     const link = this.#link(turnQueueOf(queue))
-    link.excludesOldWorkers = true
     return { queue: link.queue, job: jobOf(link, { id: job, path: key, priority }, JSON.stringify(path)).job }
   }
 
   takeTurns(parts: TurnParts, queue: string, limits: TurnLimits | undefined): void {
     void this.#turns.get(queue)?.close()
     if (limits === undefined) return void this.#turns.delete(queue)
-    this.#link(turnQueueOf(queue)).excludesOldWorkers = true
     this.#turns.set(queue, new KeyTurns(parts, this.#queues, queue, limits))
   }
 
@@ -210,7 +203,6 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
     const link = this.#link(('signal' in staged ? staged.signal : staged.record).queue)
     const data = stagedText(staged)
     assertFits('data', Buffer.byteLength(data), limitsOf(link.store.capabilities))
-    link.excludesOldWorkers = true
     const additions = jobs.map((job) => jobOf(link, job, data))
     return (await JobIntake.of(link).addIn(transaction, additions, options)).every(Boolean)
   }
@@ -218,10 +210,6 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
   sqlOf(name: string): { readonly sql: SqlJobs; readonly queue: string } {
     const { jobs, queue } = this.#link(name)
     return { sql: jobs.sql, queue }
-  }
-
-  async canJoin(transaction: SqlTransaction, queue: string): Promise<boolean | undefined> {
-    return await this.#link(queue).jobs.sql.canJoin?.(transaction)
   }
 
   async stagedIn(transaction: SqlTransaction, name: string, path: string): Promise<StagedStart | undefined> {
@@ -264,8 +252,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
     if (this.#workers.has(queue)) return this.reserve(queue, reserved)
     this.#draining.delete(queue)
     const { world } = this.#options
-    if (!keeps(world, 'workflow-deploys') && world.isServerless !== true)
-      this.#misfits.listen((each) => this.#workers.has(each))
+    if (world.isServerless !== true) this.#misfits.listen((each) => this.#workers.has(each))
     const handler = (given: RunJob): Promise<void> => {
       const data = workIn(given.data as JobData)
       const { id } = given

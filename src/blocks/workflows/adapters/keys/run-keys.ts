@@ -8,7 +8,7 @@ export const transactionsPrefix = '/althing/transactions/'
 export const keys = {
   open: `${transactionsPrefix}open/`,
   ended: `${transactionsPrefix}ended/`,
-  /** One signal for each name, as version 0.1.0 sends and reads them. */
+  /** One signal for each name. See `InboxReader.named`. */
   signals: `${transactionsPrefix}signals/`,
   /** Then `/ID`: an entry of the inbox. */
   mail: `${transactionsPrefix}mail/`,

@@ -2,7 +2,7 @@ import { putJson, readKeys, recordIn } from '../../../../core/block/key-operatio
 import type { KeyValue, Store } from '../../../../core/contracts/store.ts'
 import type { TransactionService } from '../../../transactions/transaction-service.ts'
 import { fated } from '../../storage/run-search-cases.test-support.ts'
-import type { StoredRecord } from './record-codes.ts'
+import type { StoredRecord } from './stored-record.ts'
 import { keys, transactionsPrefix } from './run-keys.ts'
 
 /** Makes searches use the lists, and turns the repair off. So they show just what the commits wrote. */

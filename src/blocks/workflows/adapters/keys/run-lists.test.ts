@@ -115,8 +115,8 @@ test('old runs are found before and after the repair, and then a page reads no m
       for (const query of queries)
         for (const order of [undefined, 'newest'] as const) {
           read = 0
-          const { transactions } = await reader.workflows.search({ ...query, order, limit: 5 })
-          all.push({ ids: transactions.map(({ id }) => id), read })
+          const { runs } = await reader.workflows.search({ ...query, order, limit: 5 })
+          all.push({ ids: runs.map(({ id }) => id), read })
         }
       return all
     }

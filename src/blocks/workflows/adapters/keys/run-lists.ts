@@ -65,7 +65,7 @@ export function entryIn(key: string): { readonly path: string; readonly time: st
   return { path: `${name}/${rest.at(-1)}`, time: rest.length > 1 ? rest[0] : undefined }
 }
 
-/** The keys of a run's entries. `rare` and `place` give those of an earlier version of it. */
+/** The keys of a run's entries. `rare` and `place` give those of an earlier state of it. */
 export function entriesOf(
   { path, record }: FoundRun,
   rare: readonly RareState[] = rareStatesOf(record),
@@ -81,7 +81,7 @@ export function entriesOf(
   ]
 }
 
-/** With those that it had while it was open, which an earlier release leaves behind when it ends the run. */
+/** With those that it had while it was open, which its end may have left behind. */
 export function entriesOfEnded(run: FoundRun): string[] {
   return [...new Set([...entriesOf(run), ...entriesOf(run, [], 'open')])]
 }

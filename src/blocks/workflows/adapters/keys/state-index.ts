@@ -1,7 +1,7 @@
 // An index of the rare states: `index/STATE/PATH`, written with the record. Running and completed workflows fill their
 // own ranges, so they need none, and a healthy workflow writes no entry.
 //
-// Earlier versions write no entries. So a search checks each entry against its record, and workers repair the index
+// A stored run may lack its entries. So a search checks each entry against its record, and workers repair the index
 // now and then, together with the lists of `run-lists.ts`. A store without a finished repair is scanned; so is a
 // small one, which only has its stale entries removed.
 import { prefixRange } from '../../../../core/base/bytes.ts'
@@ -14,7 +14,6 @@ import { type RareState, rareStates, rareStatesOf } from '../../model/run-states
 import type { FoundRun } from '../../storage/run-search.ts'
 import { addMissing, removeStale } from './list-repair.ts'
 import { headIn } from './paged-run.ts'
-import { withCodes } from './record-codes.ts'
 import { keys, transactionsPrefix } from './run-keys.ts'
 
 interface Repair {
@@ -26,8 +25,8 @@ interface Repair {
 }
 
 const repairKey = `${transactionsPrefix}list-repair`
-/** Releases up to 0.5 keep their own repair here, which leaves the lists out. They also learn here that the index is built. */
-const olderRepairKey = `${transactionsPrefix}index-repair`
+/** A finished repair under this key has built the index, but perhaps not the lists. */
+const indexRepairKey = `${transactionsPrefix}index-repair`
 /** Followed by `TIME/STATE/PATH`. */
 export const endedEntriesByExpiry = `${transactionsPrefix}index-expiry/`
 const endedEntries = new Expiry(keys.index, endedEntriesByExpiry)
@@ -64,7 +63,7 @@ export async function builtIndexes(
   store: Store,
   options: CallOptions,
 ): Promise<{ readonly hasStates: boolean; readonly hasLists: boolean }> {
-  const kvs = await readKeys(store, [repairKey, olderRepairKey], options)
+  const kvs = await readKeys(store, [repairKey, indexRepairKey], options)
   const [hasLists = false, hasStates = false] = kvs.map((kv) => kv && recordIn<Repair>(kv).isBuilt)
   return { hasStates: hasStates || hasLists, hasLists }
 }
@@ -94,7 +93,7 @@ export const indexUpkeep = {
       await removeStaleEntries(store, signal)
       const isSmall = repair.from === undefined && (await countRecords(store, signal)) <= scannedMax
       const write = (key: string): Operation => (isSmall ? deleteKey(key) : putJson(key, next))
-      await replace(claim.revision, [repairKey, olderRepairKey].map(write))
+      await replace(claim.revision, [repairKey, indexRepairKey].map(write))
     }
     return isBuilt ? 'resting' : 'building'
   },
@@ -169,7 +168,7 @@ async function removeStaleEntries(store: Store, signal: AbortSignal): Promise<vo
     for await (const entry of keysIn(store, range, { signal })) {
       const key = keys.open + entry.key.slice(range.key.length)
       const [kv] = await readKeys(store, [key], { signal })
-      if (kv !== undefined && rareStatesOf(withCodes(recordIn(kv))).includes(state)) continue
+      if (kv !== undefined && rareStatesOf(headIn(kv).record).includes(state)) continue
       await store.txn(
         { compare: [writtenAt(key, kv?.modRevision ?? 0)], then: [deleteKey(entry.key)] },
         { signal },

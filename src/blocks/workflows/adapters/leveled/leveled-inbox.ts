@@ -29,14 +29,6 @@ export class LeveledInbox implements InboxReader {
     return this.reader.named
   }
 
-  get namedRoom(): number {
-    return this.reader.namedRoom
-  }
-
-  get isQueued(): boolean {
-    return this.reader.isQueued
-  }
-
   see(task: TaskStart): void {
     const { tables } = this.#level
     if (!('inboxRevision' in task)) this.inTables(tables as RunTables).see(task)

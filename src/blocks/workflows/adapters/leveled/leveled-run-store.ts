@@ -5,7 +5,6 @@ import { isAlthingError } from '../../../../core/contracts/errors.ts'
 import { formatLevelKey } from '../../../../core/contracts/format-level.ts'
 import type { SqlTransaction } from '../../../../core/contracts/sql-transaction.ts'
 import type { CallOptions, Fence, Store, WriteOptions } from '../../../../core/contracts/store.ts'
-import type { DateSetting } from '../../../../core/contracts/values.ts'
 import { pause, untilAborted } from '../../../../core/contracts/waiting.ts'
 import type { World } from '../../../../core/contracts/world.ts'
 import { type CancelReason, hasEnded, type RunRecord, unknownRun } from '../../model/run-record.ts'
@@ -147,8 +146,8 @@ export class LeveledRunStore implements RunStore {
     if (owner !== undefined) await this.#tables.release(owner, this.#jobs.redeliveryOf(run, true))
   }
 
-  transaction(setting: DateSetting): StoreChanges {
-    return this.level.keys.transaction(setting)
+  transaction(): StoreChanges {
+    return this.level.keys.transaction()
   }
 
   hasReceipt(id: string): Promise<boolean> {

@@ -8,7 +8,7 @@ import { formatLevelKey } from '../../../../core/contracts/format-level.ts'
 import type { FormatStep } from '../../../../core/contracts/format-step.ts'
 import type { KeyValue, Store } from '../../../../core/contracts/store.ts'
 import { inChunks } from '../../../../core/messages/in-chunks.ts'
-import type { StoredRecord } from '../keys/record-codes.ts'
+import type { StoredRecord } from '../keys/stored-record.ts'
 import { keys } from '../keys/run-keys.ts'
 import { deleteLeftovers, takeOut } from '../keys/take-out.ts'
 import { withRunLevel } from './run-level.ts'
@@ -31,7 +31,6 @@ const outages = ['unavailable', 'timeout', 'overloaded', 'closed', 'no-space', '
 
 export const runsToTables: FormatStep = {
   level: 2,
-  release: '0.6',
   items: 'workflow runs',
   place: 'tables',
   async open(parts) {
@@ -74,7 +73,7 @@ export function moveAllRuns(parts: LevelParts, report: (moved: number) => void):
     }
     const stuck = await inBatches(store, moveAlone, (count) => report((moved += count)), 1)
     if (stuck.length > 0) {
-      // Tables that 0.6 has created refuse the repair.
+      // Tables without the latest migration refuse the repair.
       await (await runFormatOf(parts.store))?.prepare()
       const details = { stuck: stuck.length }
       throw new AlthingError('corrupt', `all workflow runs have moved, except: ${withAdvice(stuck)}`, {

@@ -60,7 +60,7 @@ export function runFormat(access: PostgresAccess): RunFormat & { beginIfNew(): P
     if (typeof names !== 'string') return undefined
     return (
       `new tables would join the publication ${names}, and stop each subscriber that lacks them. Create them first with ` +
-      "`migratePostgres({ ...world, compatibility: '0.7' }, { url })`, and copy their definitions to the subscribers"
+      '`migratePostgres(world, { url })`, and copy their definitions to the subscribers'
     )
   }
   const beginIfNew = async (): Promise<void> => {

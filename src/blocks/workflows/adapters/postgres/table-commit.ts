@@ -237,11 +237,6 @@ export class TableCommit {
         return this.#change(change.path, event.cancel, { do: 'cancel', cancel: change.reason })
       case 'send':
         return this.#send(change.path, kinds.queued, change.id, change.signal)
-      case 'send-named': {
-        const [{ path }, id] = [change.inbox as TableInbox, digestOf(change.name)]
-        this.#expectNoSignal(path, kinds.named, id)
-        return this.#send(path, kinds.named, id, [change.name, change.value])
-      }
       case 'take':
         return this.#change(change.path, 0, { do: 'take', other: change.id })
       case 'note-signal':

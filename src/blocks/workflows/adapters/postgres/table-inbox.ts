@@ -1,4 +1,3 @@
-import { keeps } from '../../../../core/contracts/compatibility.ts'
 import type { CallOptions } from '../../../../core/contracts/store.ts'
 import { placeOf } from '../../model/run-record.ts'
 import type { InboxEntry, InboxReader, StoredSignal, TaskStart } from '../../storage/run-store.ts'
@@ -9,8 +8,6 @@ export type SignalRows = readonly (readonly [id: string, body: string])[]
 export interface TableTaskStart extends TaskStart {
   readonly lastSignal: number
 }
-
-const namedRoom = 256 * 1024
 
 /** A run's row counts the signals that it was sent. That number orders them, and stands for the whole inbox. */
 export class TableInbox implements InboxReader {
@@ -29,17 +26,8 @@ export class TableInbox implements InboxReader {
     return this.lastSignal > 0
   }
 
-  get isQueued(): boolean {
-    return this.exists
-  }
-
   get hasUnread(): boolean {
     return this.lastSignal !== this.#lastRead
-  }
-
-  /** No worker of 0.1 reads these tables, so only a sender with its rules needs that form. */
-  get namedRoom(): number {
-    return keeps(this.#calls.access.world, 'repeated-signal') ? namedRoom : 0
   }
 
   see(task: TaskStart): void {

@@ -9,7 +9,6 @@ import { refusal } from '../../../../core/contracts/errors.ts'
 import { fencesOf } from '../../../../core/contracts/fenced-txn.ts'
 import { joinTransaction, type SqlTransaction } from '../../../../core/contracts/sql-transaction.ts'
 import type { CallOptions, Fence, Operation, Store, WriteOptions } from '../../../../core/contracts/store.ts'
-import type { DateSetting } from '../../../../core/contracts/values.ts'
 import { untilAborted } from '../../../../core/contracts/waiting.ts'
 import type { PostgresAccess } from '../../../../engines/postgres/open-postgres-store.ts'
 import { type CancelReason, hasEnded, placeOf, type RunRecord, unknownRun } from '../../model/run-record.ts'
@@ -224,8 +223,8 @@ export class TableRunStore implements RunTables {
     return await this.#send({ ...sent, isImport: true })
   }
 
-  transaction(setting: DateSetting): StoreChanges {
-    return new StoreChanges(this.#store, {}, setting)
+  transaction(): StoreChanges {
+    return new StoreChanges(this.#store)
   }
 
   async hasReceipt(id: string): Promise<boolean> {

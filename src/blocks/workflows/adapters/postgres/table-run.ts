@@ -1,4 +1,5 @@
 // A run as its row and the rows of its steps.
+import { markedRun, upgradeRun } from '../../migrations/upgrade-run.ts'
 import {
   type CancelReason,
   hasEnded,
@@ -74,10 +75,8 @@ export function runIn(row: RunRow): TableRun {
   }
   const unsettled = pending === null ? [] : (JSON.parse(pending) as StepRecord[])
   for (const step of unsettled) byIndex.set(step.index, step)
-  const record = Object.assign(JSON.parse(head) as RunRecord, {
-    input,
-    steps: [...byIndex.values()].sort((a, b) => a.index - b.index),
-  })
+  const steps = [...byIndex.values()].sort((a, b) => a.index - b.index)
+  const record = upgradeRun<RunRecord>(Object.assign(JSON.parse(head) as RunRecord, { input, steps }))
   if (typeof result === 'string') record.result = result
   const isParked = rareStatesOf(record).includes('parked')
   const path = `${encodeURIComponent(name)}/${encodeURIComponent(id)}`
@@ -91,7 +90,7 @@ const elsewhere = { input: undefined, steps: undefined, result: undefined, isOve
 const ofKeys = { pages: undefined, retriedPages: undefined, until: undefined, isListed: undefined }
 
 export function headText(record: RunRecord): string {
-  return JSON.stringify({ ...record, ...elsewhere, ...ofKeys })
+  return JSON.stringify(Object.assign(markedRun(record), elsewhere, ofKeys))
 }
 
 export function stateOf(record: RunRecord): number {

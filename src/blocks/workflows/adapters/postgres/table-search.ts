@@ -1,8 +1,7 @@
 import { keySegment } from '../../../../core/block/names.ts'
 import { invalidArgument } from '../../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../../core/contracts/store.ts'
-import { hasEnded, placeOf } from '../../model/run-record.ts'
-import { isFailure } from '../../model/run-rules.ts'
+import { hasEnded, isFailure, placeOf } from '../../model/run-record.ts'
 import type { SearchState } from '../../model/run-states.ts'
 import {
   countedStates,

@@ -11,6 +11,7 @@ import { commitDurably } from '../../../../../engines/postgres/sql/block-terms.t
 import { asOwner } from '../../../../../engines/postgres/sql/flush-marks.ts'
 import { refusingOlderReads } from '../../../../../engines/postgres/sql/older-reads.ts'
 import { queuesPrefix } from '../../../../queues/queue-keys.ts'
+import { firstReleaseWithTables } from '../../../migrations/upgrade-run.ts'
 import { keys, transactionsPrefix } from '../../keys/run-keys.ts'
 import { lockStore } from './committing.ts'
 import { dataTables } from './tables.ts'
@@ -31,7 +32,7 @@ const isOlderWorker = (
 ): string => `(case when encode(${row}.key, 'escape') ~ '^${runQueues}[^/]*/members/'
   then encode(${row}.value, 'escape') !~ '"althing":"(0[.]([6-9]|[1-9][0-9])|[1-9])' else false end)`
 
-const refusal = `this store keeps its workflows in tables (format level ${newestFormatLevel}): use Althing 0.6 or later`
+const refusal = `this store keeps its workflows in tables (format level ${newestFormatLevel}): use Althing ${firstReleaseWithTables} or later`
 
 /** Only in the text of a function that lets repairs through. */
 export const repairMark = 'may be repaired'

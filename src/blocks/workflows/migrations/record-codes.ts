@@ -1,29 +1,14 @@
-// Releases up to 0.5 store no codes, and decide by certain texts. Their workers share these records, so the stored form
-// stays theirs. This is the one module that knows the texts: it turns them into codes, and back.
-import { nameOfSegment } from '../../../../core/block/names.ts'
-import { parkedCandidates } from '../../model/lifecycle.ts'
+// In the keys, a run has no codes, only certain texts. Every release reads them so, including 0.7.
+// This is the one module that knows the texts: it turns them into codes, and back.
+import { nameOfSegment } from '../../../core/block/names.ts'
+import { parkedCandidates } from '../model/lifecycle.ts'
 import {
   type CancelReason,
   type EndReason,
   isDelayed,
   type RunRecord,
   type StepRecord,
-} from '../../model/run-record.ts'
-import { keys } from './run-keys.ts'
-
-export interface StoredRecord extends RunRecord {
-  pages?: number
-  /** When an ended record expires, as `Expiry` writes it. */
-  readonly until?: string
-  /** The number of pages at an operator's last retry. It has reset the failures of the steps in them. */
-  retriedPages?: number | undefined
-  /** It has its entries in the lists. A record that an earlier release has made lacks this, and gets them with its next save. */
-  isListed?: true | undefined
-}
-
-export function asListed(record: RunRecord): StoredRecord {
-  return { ...record, isListed: true }
-}
+} from '../model/run-record.ts'
 
 export const reasonTexts = {
   cancelled: 'it was cancelled',
@@ -33,7 +18,7 @@ export const reasonTexts = {
 
 const parentTerminatedText = 'its parent was terminated'
 
-/** Older workers begin a run at any of its jobs, such as that of a signal, unless it is parked. */
+/** Stands in `parked`. A run without this text counts as due. */
 const delayedText = 'it is delayed, and a worker of Althing 0.6 or later starts it when it is due'
 
 const reasons = new Map(
@@ -45,7 +30,7 @@ export function cancelReasonIn(text: string): CancelReason {
 }
 
 /** Adds the codes in place. Those that name a step need that step in the record. */
-export function withCodes(record: StoredRecord): StoredRecord {
+export function withCodes<Run extends RunRecord>(record: Run): Run {
   // Without that text, an operator has had an older release retry the run.
   if (isDelayed(record))
     Object.assign(record, record.parked === delayedText ? { parked: undefined } : { dueMs: undefined })
@@ -75,11 +60,13 @@ function namedIn(text: string, steps: readonly StepRecord[]): string | undefined
 function olderLockOf({ name }: StepRecord, locks: readonly string[]): StepRecord['lock'] {
   if (!name.startsWith('lock ')) return undefined
   const names = [name, name.replace(/#\d+$/, '')]
-  const key = locks.find((each) => names.includes(`lock ${nameOfSegment(each.slice(keys.locks.length))}`))
+  const key = locks.find((each) =>
+    names.includes(`lock ${nameOfSegment(each.slice(each.lastIndexOf('/') + 1))}`),
+  )
   return key === undefined ? undefined : { key }
 }
 
-export function withoutCodes(record: StoredRecord): StoredRecord {
+export function withoutCodes<Run extends RunRecord>(record: Run): Run {
   if (isDelayed(record)) return { ...record, parked: delayedText }
   const { reason, culprit, parkedAt, isOverfull, bug } = record
   if ((reason ?? culprit ?? parkedAt ?? isOverfull ?? bug) === undefined) return record
