@@ -87,7 +87,7 @@ describe.skipIf(isAbsent)("jobs in the user's PostgreSQL transaction", () => {
   test.each(Object.entries(libraries))(
     'are added and completed only by its commit: %s',
     async (name, transact) => {
-      const queue = althing.queues.open<string>(name, { backoff: { first: 1, most: 1 } })
+      const queue = althing.queues.open<string>(name, { backoff: { first: 1, max: 1 } })
       const text = `Þór's "$1" \\ 😀`
       const rollBack = () => Promise.reject(new Error('rolled back'))
       await expect(

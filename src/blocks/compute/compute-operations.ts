@@ -10,7 +10,6 @@ import { ComputeService } from './compute-service.ts'
 import { formatReport, formatStatus } from './format-compute.ts'
 import { placements, policies } from './scheduling/settings.ts'
 import type { Runnable, TaskOptions } from './task-options.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 
 export const about = 'run tasks, services and map-reduce jobs on a pool of workers'
 
@@ -126,8 +125,7 @@ export const operations = {
       const compute = computeOf(desk)
       const isCancelled = await compute.cancel(given.id, call)
       // This rejects with `not-found` unless the task has ended.
-      if (!isCancelled && !keeps(desk.world, 'unknown-names'))
-        await compute.why(given.id, { ...call, quick: true })
+      if (!isCancelled) await compute.why(given.id, { ...call, quick: true })
       return { isCancelled }
     },
     show: ({ isCancelled }) => (isCancelled ? 'cancelled\n' : 'no such task is waiting or running\n'),
@@ -178,7 +176,6 @@ export const operations = {
       reserveAfter: size(
         'once a large task has waited this long behind smaller ones, keep a worker free for it',
       ),
-      patience: size('older name of --reserve-after'),
       localityWait: size(
         'how long a task waits for its preferred worker, such as the one with its data, before it runs elsewhere',
       ),
@@ -195,7 +192,6 @@ export const operations = {
       weight: share('relative weight of the tenant under the fair policy (default 1)'),
       guaranteed: share('guaranteed share of the pool under the capacity policy, from 0 to 1'),
       max: share('maximum share of the worker pool that the tenant may use, from 0 to 1'),
-      most: share('older name of --max'),
     },
     answer: schedulerSettings,
     run: (compute, { name, ...rules }, call) => compute.configure({ tenants: { [name]: rules } }, call),

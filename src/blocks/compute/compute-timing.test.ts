@@ -123,8 +123,7 @@ describe('a task', () => {
   test.each<[string, (compute: any) => Promise<unknown>]>([
     ['cpu', (compute) => compute.submit('f', 1, { cpu: '2' })],
     ['memory', (compute) => compute.submit('f', 1, { memory: 512 })],
-    ['memoryMax', (compute) => compute.submit('f', 1, { memoryMax: '1MiB' })],
-    ['memoryMax', (compute) => compute.submit('f', 1, { maxMemory: '1MiB' })],
+    ['maxMemory', (compute) => compute.submit('f', 1, { maxMemory: '1MiB' })],
     ['labels.gpu', (compute) => compute.submit('f', 1, { labels: { gpu: true } })],
     ['near', (compute) => compute.submit('f', 1, { near: 'a' })],
     ['task', (compute) => compute.submit(() => 1)],

@@ -79,7 +79,7 @@ export interface TaskFailure {
   readonly reason: (typeof failureReasons)[number]
   readonly message: string
   readonly stack?: string
-  /** With `compatibility: '0.7'`, a copy of the error: its class's `name`, its `code`, `status` and `cause`. */
+  /** A copy of the error: its class's `name`, its `code`, `status` and `cause`. */
   readonly cause?: StoredError | undefined
 }
 
@@ -122,9 +122,9 @@ export interface Measured {
 
 export interface WorkerRecord extends ProcessRecord {
   readonly name: string
-  /** The host part of the worker's address. Workers of earlier releases omit it. */
+  /** The host part of the worker's address. */
   readonly host?: string
-  /** Set if the worker can read the columnar format of intermediate map-reduce data. */
+  /** The previous release writes map-reduce data in columns only if every worker has this mark. */
   readonly readsColumns?: true
   readonly zone?: string
   readonly labels: Labels

@@ -12,7 +12,6 @@ import { boundedJson } from '../../core/messages/bounded-json.ts'
 import { currentTraceparent } from '../../core/messages/message.ts'
 import { ending, keys, membersOf } from './compute-keys.ts'
 import { type EndRecord, type TaskRecord, taskBackoff } from './records.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { valueDialects } from '../../core/contracts/values.ts'
 import { annotate } from '../../core/contracts/tracing.ts'
 import { revivedError } from '../../core/retries/stored-error.ts'
@@ -47,8 +46,8 @@ export class TaskBoard {
     const dialect = isUsers ? valueDialects.internal : 'internal'
     const record: TaskRecord = {
       ...spec,
-      backoff: spec.backoff ?? (isUsers && !keeps(world, 'task-backoff') ? taskBackoff : undefined),
-      waitsWhenRefused: (isUsers && !keeps(world, 'refusal-wait')) || undefined,
+      backoff: spec.backoff ?? (isUsers ? taskBackoff : undefined),
+      waitsWhenRefused: isUsers || undefined,
       keepsDates: dialect.includes('+dates') || undefined,
       keepsTypes: keepsTypes(dialect) || undefined,
       depth: parent && parent.depth + 1,

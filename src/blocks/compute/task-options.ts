@@ -1,6 +1,5 @@
 import { type BackoffOption, backoffRange } from '../../core/retries/retry-policy.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { byteCount, type ByteSize } from '../../core/contracts/byte-size.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
@@ -20,8 +19,6 @@ export type Runnable = string | { readonly command: readonly string[] }
 export interface TaskOptions extends ResourceOptions {
   /** The memory that the task may grow to while its worker has some to spare. Default: `memory`. */
   readonly maxMemory?: ByteSize
-  /** @deprecated Use `maxMemory`. */
-  readonly memoryMax?: ByteSize
   /** Tasks with a higher priority start first. Default: 0. */
   readonly priority?: number
   /** The tenant whose share of the pool the task uses. Default: `'default'`. */
@@ -35,7 +32,7 @@ export interface TaskOptions extends ResourceOptions {
   readonly near?: TaskSpec['near']
   /** The maximum number of attempts, including the first. Default: 3. */
   readonly attempts?: number
-  /** The delays between attempts. If set, or with `compatibility: '0.5'`, the task also obeys `retryAfter`. Default `{ first: '250ms', max: '30s' }`. */
+  /** The delays between attempts. Default `{ first: '250ms', max: '30s' }`. */
   readonly backoff?: BackoffOption
   /** The time limit for each attempt. Default: none. */
   readonly timeout?: Duration
@@ -49,21 +46,20 @@ export interface TaskOptions extends ResourceOptions {
 
 const defaultNeeds: Resources = { cpu: 1_000, memory: 256 * 1024 ** 2, disk: 0, network: 0 }
 const placing = ['priority', 'tenant', 'labels', 'near', 'preemptible', 'speculate']
-const running = ['memoryMax', 'attempts', 'backoff', 'timeout', 'keepFor', 'signal']
+const running = ['maxMemory', 'attempts', 'backoff', 'timeout', 'keepFor', 'signal']
 const labelsMax = 32
 /** Of the hosts, and of the zones, that a task may be near. */
 export const placesMax = 16
 const commandCharsMax = 16_384
 
 /** `others`: the options that the caller takes beside those of a task. Throws `invalid-argument`. */
-export function taskSpec(what: Runnable, given: TaskOptions, others = ['id']): TaskSpec {
-  const options = resolveAliases(given, { maxMemory: 'memoryMax' })
+export function taskSpec(what: Runnable, options: TaskOptions, others = ['id']): TaskSpec {
   assertKnownOptions(options, [...resourceNames, ...placing, ...running, ...others])
   const { priority = 0, tenant = 'default', attempts = 3, keepFor = '1h', timeout } = options
   const needs = resourcesFrom(options, defaultNeeds)
-  const memoryMax = byteCount('memoryMax', options.memoryMax ?? needs.memory)
+  const memoryMax = byteCount('maxMemory', options.maxMemory ?? needs.memory)
   if (memoryMax < needs.memory)
-    throw invalidArgument('memoryMax', options.memoryMax, 'at least as much as memory')
+    throw invalidArgument('maxMemory', options.maxMemory, 'at least as much as memory')
   return {
     ...runnable(what),
     needs,

@@ -12,10 +12,7 @@ async function afterDowntime(app: App, down: number, options: Partial<ScheduleOp
   const zero = Math.floor(now() / everyMs)
   const work = { runMs, ran: [] as number[], running: 0, peak: 0 }
   const start = async () => {
-    const cron = new CronService({
-      ...app,
-      world: { ...app.world, compatibility: app.world.compatibility ?? '0.6' },
-    })
+    const cron = new CronService(app)
     await cron.schedule({
       name: 'payouts',
       every: everyMs,
@@ -89,11 +86,3 @@ test.each(['run-once', 'skip'] as const)("'%s' does not catch up", (missed) =>
     expect(work.ran).toEqual([40 - 5])
   }),
 )
-
-test("under '0.5', `overlap` applies during a catch-up too", () =>
-  simulate(async (app) => {
-    const older = { ...app, world: { ...app.world, compatibility: '0.5' as const } }
-    const { work, outcomes } = await afterDowntime(older, 4, {}, 100)
-    await sleep(app.world, 2_000)
-    expect([work.ran, await outcomes()]).toEqual([[1], new Set(['succeeded', 'skipped'])])
-  }))

@@ -19,7 +19,7 @@ export function definitionOf(name: string, definition: CronDefinition): Definiti
   return { name, times: timesText(definition), hash: textHash(JSON.stringify(definition)) }
 }
 
-/** From cron's keys. An instance with a clock but no declaration has an older setting, and may run any schedule. */
+/** From cron's keys. An instance with a clock but no declaration may run any schedule. */
 export function cronSchedules(kvs: ReadonlyMap<string, KeyValue>, nowMs: number): Schedules {
   const under = (prefix: string) => [...kvs.values()].filter(({ key }) => key.startsWith(prefix))
   const silent = under(clocksPrefix).filter(

@@ -1,26 +1,25 @@
 import { backoffRange } from '../../core/retries/retry-policy.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { keySegment, leaseTtlMs } from '../../core/block/names.ts'
 import { type CronTimes, cronTimes, intervalTimes } from './cron-times.ts'
 import type { CronDefinition, MissedPolicy, ScheduleOptions } from './cron-types.ts'
-import { checkOptionNames, type Setting } from '../../core/contracts/call-options.ts'
+import { checkOptionNames } from '../../core/contracts/call-options.ts'
 
 /** The default values of the options. */
 export const cronDefaults = {
   timeZone: 'UTC',
   missed: 'run-once',
-  missedMax: 100,
+  maxMissed: 100,
   startWithin: '1m',
   overlap: 'skip',
-  runsMax: 10,
+  maxRuns: 10,
   delivery: 'at-most-once',
-  attemptsMax: 3,
+  attempts: 3,
   ttl: '30s',
-  historyMax: 50,
+  maxHistory: 50,
 } as const
 
 const runBackoff = { minMs: 1_000, maxMs: 60_000 }
@@ -28,19 +27,12 @@ const everyMsMin = 1_000
 const everyMsMax = 365 * 86_400_000
 
 /** Throws `invalid-argument`, naming the option. */
-export function cronDefinition(given: ScheduleOptions, setting: Setting = {}): CronDefinition {
-  const options = resolveAliases(given, {
-    maxMissed: 'missedMax',
-    maxRuns: 'runsMax',
-    maxAttempts: 'attemptsMax',
-    maxHistory: 'historyMax',
-  })
+export function cronDefinition(options: ScheduleOptions): CronDefinition {
   checkOptionNames(options, [
     'name',
     'schedule',
     'every',
     'timeout',
-    'attempts',
     'backoff',
     'signal',
     'replace',
@@ -50,23 +42,24 @@ export function cronDefinition(given: ScheduleOptions, setting: Setting = {}): C
   keySegment('name', options.name)
   if (typeof options.run !== 'function') throw invalidArgument('run', options.run, 'a function')
   const { timeout, attempts, backoff } = options
+  // A schedule that allows more attempts is safe to repeat, whether its run threw or was interrupted.
+  const isRetried = attempts !== undefined || backoff !== undefined
+  const delivery = options.delivery ?? (isRetried ? 'at-least-once' : cronDefaults.delivery)
+  // Instances compare the hashes of their definitions, so the order of these fields must stay.
   const definition: CronDefinition = {
     ...timesOf(options),
     timeZone: options.timeZone ?? cronDefaults.timeZone,
     missed: missedPolicy(options.missed ?? cronDefaults.missed),
-    missedMax: missedLimit('missedMax', options.missedMax ?? cronDefaults.missedMax),
+    missedMax: missedLimit(options.maxMissed ?? cronDefaults.maxMissed),
     startWithinMs: durationArgument('startWithin', options.startWithin ?? cronDefaults.startWithin),
     overlap: oneOf('overlap', options.overlap ?? cronDefaults.overlap, ['skip', 'queue', 'allow']),
-    runsMax: wholeNumber('runsMax', options.runsMax ?? cronDefaults.runsMax, 1, 100),
-    delivery: oneOf('delivery', options.delivery ?? cronDefaults.delivery, ['at-most-once', 'at-least-once']),
-    attemptsMax: wholeNumber('attemptsMax', options.attemptsMax ?? cronDefaults.attemptsMax, 1, 100),
-    ...(attempts !== undefined && { attemptsMax: wholeNumber('attempts', attempts, 1, 100) }),
-    ...((attempts !== undefined || backoff !== undefined) && {
-      backoff: backoffRange(backoff ?? {}, runBackoff),
-    }),
+    runsMax: wholeNumber('maxRuns', options.maxRuns ?? cronDefaults.maxRuns, 1, 100),
+    delivery: oneOf('delivery', delivery, ['at-most-once', 'at-least-once']),
+    attemptsMax: wholeNumber('attempts', attempts ?? cronDefaults.attempts, 1, 100),
+    ...(isRetried && { backoff: backoffRange(backoff ?? {}, runBackoff) }),
     ...(timeout === undefined ? {} : { timeoutMs: durationArgument('timeout', timeout) }),
     ttlMs: leaseTtlMs('ttl', options.ttl ?? cronDefaults.ttl),
-    historyMax: wholeNumber('historyMax', options.historyMax ?? cronDefaults.historyMax, 1, 1_000),
+    historyMax: wholeNumber('maxHistory', options.maxHistory ?? cronDefaults.maxHistory, 1, 1_000),
   }
   timesOfDefinition(definition)
   return definition
@@ -76,15 +69,8 @@ export function missedPolicy(given: MissedPolicy): MissedPolicy {
   return oneOf('missed', given, ['skip', 'run-once', 'run-all'])
 }
 
-export function missedLimit(field: string, given: number): number {
-  return wholeNumber(field, given, 1, 500)
-}
-
-/** A schedule that allows more attempts is safe to repeat, whether its run threw or was interrupted. */
-export function withAllRetries(options: ScheduleOptions): ScheduleOptions {
-  const { attempts, maxAttempts, attemptsMax, backoff, delivery } = options
-  if ((attempts ?? maxAttempts ?? attemptsMax ?? backoff) === undefined) return options
-  return { ...options, backoff: backoff ?? {}, delivery: delivery ?? 'at-least-once' }
+export function missedLimit(given: number): number {
+  return wholeNumber('maxMissed', given, 1, 500)
 }
 
 export function timesOfDefinition({ schedule, everyMs, timeZone }: CronDefinition): CronTimes {

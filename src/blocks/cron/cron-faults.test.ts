@@ -63,13 +63,13 @@ async function takePart(app: App, name: string, delivery: CronDelivery, watcher:
     every: everyMs,
     ttl: '2s',
     missed: 'run-all',
-    missedMax: 500,
+    maxMissed: 500,
     startWithin: '5s',
     overlap: 'queue',
-    runsMax: 100,
+    maxRuns: 100,
     delivery,
-    attemptsMax: 100,
-    historyMax: 1_000,
+    attempts: 100,
+    maxHistory: 1_000,
     run: async (run) => {
       watcher.begin(run, name)
       await sleep(app.world, app.world.random.integer(10, 1_500))

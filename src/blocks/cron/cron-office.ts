@@ -2,7 +2,6 @@ import { prefixRange } from '../../core/base/bytes.ts'
 import { AlthingError, ifError, refusal } from '../../core/contracts/errors.ts'
 import type { ReadOptions, Store } from '../../core/contracts/store.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { randomId, shortText } from '../../core/block/names.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
@@ -150,7 +149,7 @@ export class CronOffice {
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const kv = (await this.#store.range({ key })).kvs[0]
       if (kv === undefined) throw await this.notFound(name)
-      const change = new CronChange(decodeState(kv), !keeps(this.#world, 'cron-catch-up'))
+      const change = new CronChange(decodeState(kv))
       const made = await make(change)
       if (change.isEmpty) return made
       const reply = await writeChange(this.#store, name, change, kv.modRevision)

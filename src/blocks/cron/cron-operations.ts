@@ -5,7 +5,6 @@ import { text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
 import { CronOffice } from './cron-office.ts'
 import type { CronActive, CronOverview, CronPending, CronRecord } from './cron-types.ts'
 import { formatHistory, formatSchedules } from './format-cron.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 
 export const about = 'manage cron schedules; each occurrence runs on one instance of your application'
 export const tag = 'coordination'
@@ -160,10 +159,9 @@ export const operations = {
     run: async ({ store, world }, { name }) => {
       const cron = new CronOffice(store, world)
       const removed = await cron.remove(name)
-      if (!removed && !keeps(world, 'unknown-names')) throw await cron.notFound(name)
+      if (!removed) throw await cron.notFound(name)
       return { name, removed }
     },
-    show: ({ name, removed }) =>
-      textLines([removed ? `${name} is removed` : `there was no schedule ${name}`]),
+    show: ({ name }) => textLines([`${name} is removed`]),
   }),
 }

@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { forUpkeep } from '../../core/contracts/beat.ts'
 import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { Backoff } from '../../core/base/backoff.ts'
@@ -245,10 +244,7 @@ export class CronParticipant {
       if (kvs[0] === undefined || kvs[0].createRevision !== view.kvs?.get(key)?.createRevision) return false
     } else {
       const startMs = this.#options.clock.startMs()
-      const change = new CronChange(
-        seen?.state ?? newCronState(definition, startMs),
-        !keeps(this.#options.world, 'cron-catch-up'),
-      )
+      const change = new CronChange(seen?.state ?? newCronState(definition, startMs))
       if (seen !== undefined)
         change.redefine(definition, this.#timesOf(seen.state.definition), nowMs, startMs)
       if (!(await this.#write(change, seen?.modRevision ?? 0)).succeeded) return false
@@ -286,7 +282,7 @@ export class CronParticipant {
       this.fail(refusal('closed', problem))
       return undefined
     }
-    const change = new CronChange(state, !keeps(this.#options.world, 'cron-catch-up'))
+    const change = new CronChange(state)
     for (const run of this.#interrupted(state)) change.interrupt(run)
     change.decide(this.#timesOf(state.definition), nowMs)
     const starting = change.start(this.#options.instance, nowMs)

@@ -15,7 +15,6 @@ import { perform, type PerformOptions } from './cron-run.ts'
 import type { CronActive, CronDefinition, CronRun } from './cron-types.ts'
 import { recordEnd } from './record-end.ts'
 import { returnRun } from './return-run.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { RefusalLog, type RefusalWait, refusalIn, refusalWait } from '../../core/retries/refusal-wait.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { neverFits } from '../../core/contracts/shifts.ts'
@@ -43,12 +42,10 @@ export class CronRunner {
   readonly #runs = new Map<Promise<void>, string>()
   /** Each cuts off one run, at the end of a shift. */
   readonly #cuts = new Set<() => void>()
-  readonly #waitsWhenRefused: boolean
   readonly #refusals: RefusalLog
 
   constructor(options: RunnerOptions) {
     this.#options = options
-    this.#waitsWhenRefused = !keeps(options.world, 'refusal-wait')
     this.#refusals = new RefusalLog(options.world)
   }
 
@@ -139,7 +136,6 @@ export class CronRunner {
   }
 
   #waitFor(error: unknown, { id, refusedSinceMs }: CronActive, maxAttempts: number): RefusalWait | undefined {
-    if (!this.#waitsWhenRefused && refusedSinceMs === undefined) return undefined
     const { world, name } = this.#options
     const wait = refusalWait(world, refusalIn(error), { maxAttempts, refusedSinceMs })
     if (wait !== undefined) this.#refusals.waits('a cron run', { name, run: id, error: errorText(error) })

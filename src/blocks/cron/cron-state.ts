@@ -45,13 +45,10 @@ export type CronEnd = Pick<CronRecord, 'outcome' | 'durationMs' | 'result' | 'er
  */
 export class CronChange {
   readonly records: CronRecord[] = []
-  readonly #mayCatchUp: boolean
   #state: CronState
   #isChanged = false
 
-  /** `mayCatchUp`: the setting lets `'run-all'` begin a catch-up. */
-  constructor(state: CronState, mayCatchUp = false) {
-    this.#mayCatchUp = mayCatchUp
+  constructor(state: CronState) {
     this.#state = state
   }
 
@@ -68,7 +65,7 @@ export class CronChange {
     const { definition, decidedUntilMs, paused, isCatchingUp, waiting, running } = this.#state
     if (paused !== undefined) return
     const { missed, missedMax, runsMax } = definition
-    const catchesUp = missed === 'run-all' && (this.#mayCatchUp || isCatchingUp === true)
+    const catchesUp = missed === 'run-all'
     const max = catchesUp ? missedMax + catchUpRoom : Math.max(missedMax, runsMax) + 1
     const due = times.between(decidedUntilMs, nowMs, max)
     const last = due.at(-1)

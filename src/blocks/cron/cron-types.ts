@@ -9,7 +9,7 @@ import type { StoredError } from '../../core/retries/stored-error.ts'
  * running.
  * - `'skip'` only records their number in the history.
  * - `'run-once'` runs once for all of them, with their number in `run.missed`.
- * - `'run-all'` runs the latest `maxMissed` of them, oldest first. With `compatibility: '0.7'`, later occurrences
+ * - `'run-all'` runs the latest `maxMissed` of them, oldest first. Later occurrences
  *   queue behind them until the schedule has caught up, whatever its `overlap`.
  */
 export type MissedPolicy = 'skip' | 'run-once' | 'run-all'
@@ -52,8 +52,6 @@ export interface ScheduleOptions {
   readonly missed?: MissedPolicy
   /** The maximum number of missed occurrences that `'run-all'` catches up on, from 1 to 500. Default 100. */
   readonly maxMissed?: number
-  /** @deprecated Use `maxMissed`. */
-  readonly missedMax?: number
   /**
    * An occurrence counts as missed if it has not started this long after its scheduled time. Default `'1m'`.
    */
@@ -62,10 +60,8 @@ export interface ScheduleOptions {
   readonly overlap?: OverlapPolicy
   /** The maximum number of queued or concurrent runs (see `overlap`), from 1 to 100. Default 10. */
   readonly maxRuns?: number
-  /** @deprecated Use `maxRuns`. */
-  readonly runsMax?: number
   /**
-   * Whether an interrupted run is repeated. Default `'at-most-once'`. With `compatibility: '0.5'`, setting
+   * Whether an interrupted run is repeated. Default `'at-most-once'`. Setting
    * `attempts` or `backoff` makes it `'at-least-once'`.
    */
   readonly delivery?: CronDelivery
@@ -76,10 +72,6 @@ export interface ScheduleOptions {
   readonly attempts?: number
   /** The delays between those attempts. Default `{ first: '1s', max: '1m' }`. */
   readonly backoff?: BackoffOption
-  /** @deprecated Use `attempts`. */
-  readonly maxAttempts?: number
-  /** @deprecated Use `attempts`. */
-  readonly attemptsMax?: number
   /**
    * The time limit for a run. When it expires, `run.signal` fires, and ten seconds later the run loses its
    * lease. Default: no limit.
@@ -92,8 +84,6 @@ export interface ScheduleOptions {
   readonly ttl?: Duration
   /** The number of history records to keep, from 1 to 1,000. Default 50. */
   readonly maxHistory?: number
-  /** @deprecated Use `maxHistory`. */
-  readonly historyMax?: number
   /** Cancels the registration with `aborted` while it waits for the store. */
   readonly signal?: AbortSignal
   /**
@@ -155,16 +145,20 @@ export interface CronDefinition {
   readonly everyMs?: number
   readonly timeZone: string
   readonly missed: MissedPolicy
+  /** The option `maxMissed`. */
   readonly missedMax: number
   readonly startWithinMs: number
   readonly overlap: OverlapPolicy
+  /** The option `maxRuns`. */
   readonly runsMax: number
   readonly delivery: CronDelivery
+  /** The option `attempts`. */
   readonly attemptsMax: number
   /** Present if runs that throw are retried. */
   readonly backoff?: BackoffRange
   readonly timeoutMs?: number
   readonly ttlMs: number
+  /** The option `maxHistory`. */
   readonly historyMax: number
 }
 
@@ -245,6 +239,6 @@ export interface CronRecord {
   readonly result?: string
   /** The run's error message, truncated to 1,000 characters. */
   readonly error?: string
-  /** With `compatibility: '0.7'`, a copy of the error: its class's `name`, its `code`, `status` and `cause`. */
+  /** A copy of the error: its class's `name`, its `code`, `status` and `cause`. */
   readonly cause?: StoredError | undefined
 }

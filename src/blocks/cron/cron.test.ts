@@ -216,7 +216,7 @@ describe('overlap', () => {
   async function overlapping(app: App, bed: Bed, overlap: 'skip' | 'queue' | 'allow') {
     const calls: Call[] = []
     const running = { now: 0, most: 0 }
-    instance(bed, 'worker', calls, { overlap, runsMax: 2 }, async (_, own) => {
+    instance(bed, 'worker', calls, { overlap, maxRuns: 2 }, async (_, own) => {
       running.now += 1
       running.most = Math.max(running.most, running.now)
       await sleep(own.world, 5_000)
@@ -410,8 +410,8 @@ test('a schedule that makes no sense is refused at once, and nothing is written'
       [{ missed: 'run-twice' as 'skip' }, 'missed'],
       [{ overlap: 'perhaps' as 'skip' }, 'overlap'],
       [{ delivery: 'exactly-once' as 'at-most-once' }, 'delivery'],
-      [{ runsMax: 0 }, 'runsMax'],
-      [{ historyMax: 5_000 }, 'historyMax'],
+      [{ maxRuns: 0 }, 'maxRuns'],
+      [{ maxHistory: 5_000 }, 'maxHistory'],
       [{ ttl: '1ms' }, 'ttl'],
       [{ run: undefined as unknown as () => void }, 'run'],
     ]
@@ -431,7 +431,7 @@ test('a schedule that makes no sense is refused at once, and nothing is written'
 test('the history is bounded', () =>
   withBed(async (app, bed) => {
     const calls: Call[] = []
-    instance(bed, 'worker', calls, { every: '1s', historyMax: 3 })
+    instance(bed, 'worker', calls, { every: '1s', maxHistory: 3 })
     await untilCalls(app, calls, 6)
     const cron = new CronService(app)
     await eventually(app.world, async () => {

@@ -10,7 +10,7 @@ import type { Requirements } from '../../core/block/guarantees.ts'
 import { randomId, shortText } from '../../core/block/names.ts'
 import { followRange, type RangeState } from '../../core/block/range-follower.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
-import { cronDefinition, withAllRetries } from './cron-definition.ts'
+import { cronDefinition } from './cron-definition.ts'
 import { cronSchedules, definitionOf } from './cron-declarations.ts'
 import { clocksPrefix, cronRange, declaredPrefix } from './cron-keys.ts'
 import { CronOffice } from './cron-office.ts'
@@ -24,7 +24,6 @@ import {
 } from './cron-types.ts'
 import { Declarer } from './declared-schedules.ts'
 import { AgreedClock, beaconClock } from './instance-clocks.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { callNames, callOptions, checkOptionNames } from '../../core/contracts/call-options.ts'
 import { type Listing, listing } from '../../core/contracts/listing.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
@@ -69,7 +68,7 @@ export class CronService extends Service {
 
   /**
    * Registers this instance to run a schedule. The most recently registered options apply to all instances.
-   * With `compatibility: '0.7'`, they apply only while an instance that has them runs.
+   * They apply only while an instance that has them runs.
    * It waits through store outages.
    * @throws `conflict` if this instance already registered the name, `invalid-argument`, `aborted` or
    * `closed`.
@@ -80,10 +79,7 @@ export class CronService extends Service {
    * ```
    */
   async schedule(options: ScheduleOptions): Promise<CronSchedule> {
-    const definition = cronDefinition(
-      keeps(this.world, 'cron-attempts') ? options : withAllRetries(options),
-      this.world,
-    )
+    const definition = cronDefinition(options)
     const { name, signal } = options
     const run = inHandlerContext(this.world, options.run)
     if (signal?.aborted === true) throw abortedError(signal)
@@ -228,9 +224,8 @@ export class CronService extends Service {
     const beacon = beaconClock({ ...parts, key: this.#clockKey, instance: this.#instance }, signal)
     const key = declaredPrefix + this.#clockKey.slice(clocksPrefix.length)
     const view = () => this.#view.kvs && cronSchedules(this.#view.kvs, world.clock.wallMs())
-    if (!keeps(world, 'declared-schedules'))
-      this.#declarer = new Declarer({ ...parts, program: this.#instance, key, view }, signal)
-    this.#following = Promise.all([following, beacon, this.#declarer?.closed])
+    this.#declarer = new Declarer({ ...parts, program: this.#instance, key, view }, signal)
+    this.#following = Promise.all([following, beacon, this.#declarer.closed])
     this.held.set(this.#view, () => this.#following)
   }
 

@@ -31,7 +31,7 @@ export interface Declaration {
   readonly program: string
   readonly sinceMs: number
   readonly definitions: readonly Definition[]
-  /** The process may have others: too many to list, or it is of an older release. */
+  /** The process may have others: too many to list, or it declares none. */
   readonly isPartial?: boolean
 }
 

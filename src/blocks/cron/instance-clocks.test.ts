@@ -64,28 +64,21 @@ test('each instance is first as often as the others, for occurrences that differ
 })
 
 test.each([
-  { who: 'a crashed instance', ageMs: 25_000, greets: true, revision: 1, lagMs: 0 },
-  { who: 'an instance of 0.2', ageMs: 25_000, greets: undefined, revision: 1, lagMs: 25_000 },
-  { who: 'an instance that has greeted this one', ageMs: 25_000, greets: true, revision: 3, lagMs: 25_000 },
-  { who: 'a clock that is an hour behind', ageMs: hourMs, greets: true, revision: 1, lagMs: hourMs },
-])(
-  '4 s after joining, the stored report of $who delays by $lagMs ms',
-  ({ ageMs, greets, revision, lagMs }) => {
-    let nowMs = 0
-    const clock = { monotonicMs: () => nowMs, wallMs: () => trueMs + nowMs }
-    const agreed = new AgreedClock(clock, '/althing/cron/clocks/own')
-    const report = (name: string, at: number, entry: object): [string, KeyValue] => {
-      const key = `/althing/cron/clocks/${name}`
-      return [
-        key,
-        { key, value: jsonBytes(entry), createRevision: at, modRevision: at, version: 1, lease: 1 },
-      ]
-    }
-    const other = report('other', revision, { wallMs: trueMs - ageMs, greets })
-    agreed.observe(new Map([other, report('own', 2, { wallMs: trueMs })]), true)
-    nowMs = 3_999
-    expect(clock.wallMs() - agreed.nowMs()).toBe(ageMs)
-    nowMs = 4_000
-    expect(clock.wallMs() - agreed.nowMs()).toBe(lagMs)
-  },
-)
+  { who: 'a crashed instance', ageMs: 25_000, revision: 1, lagMs: 0 },
+  { who: 'an instance that has greeted this one', ageMs: 25_000, revision: 3, lagMs: 25_000 },
+  { who: 'a clock that is an hour behind', ageMs: hourMs, revision: 1, lagMs: hourMs },
+])('4 s after joining, the stored report of $who delays by $lagMs ms', ({ ageMs, revision, lagMs }) => {
+  let nowMs = 0
+  const clock = { monotonicMs: () => nowMs, wallMs: () => trueMs + nowMs }
+  const agreed = new AgreedClock(clock, '/althing/cron/clocks/own')
+  const report = (name: string, at: number, entry: object): [string, KeyValue] => {
+    const key = `/althing/cron/clocks/${name}`
+    return [key, { key, value: jsonBytes(entry), createRevision: at, modRevision: at, version: 1, lease: 1 }]
+  }
+  const other = report('other', revision, { wallMs: trueMs - ageMs })
+  agreed.observe(new Map([other, report('own', 2, { wallMs: trueMs })]), true)
+  nowMs = 3_999
+  expect(clock.wallMs() - agreed.nowMs()).toBe(ageMs)
+  nowMs = 4_000
+  expect(clock.wallMs() - agreed.nowMs()).toBe(lagMs)
+})

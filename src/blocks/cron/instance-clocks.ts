@@ -17,8 +17,8 @@ import { version } from '../../core/base/version.ts'
 interface ClockEntry extends Omit<ProcessRecord, 'program'> {
   readonly instance: string
   readonly wallMs: number
-  /** It reports again when an instance joins. Version 0.2 does not. */
-  readonly greets?: boolean
+  /** It reports again when an instance joins. The previous release reads this. */
+  readonly greets: true
 }
 
 interface Sample {
@@ -28,7 +28,6 @@ interface Sample {
   readonly seenMs: number
   /** Found by a read instead of arriving on the watch, so its age is unknown. */
   readonly isStored: boolean
-  readonly greets: boolean
 }
 
 const leaseTtl = '30s'
@@ -108,10 +107,10 @@ export class AgreedClock {
     const ownMs = this.#clock.wallMs()
     const times = [ownMs]
     const overdueBefore = nowMs - this.#arrival.seenMs >= greetingMs ? this.#arrival.revision : 0
-    for (const { baseMs, seenMs, isStored, greets, modRevision } of this.#samples.values()) {
+    for (const { baseMs, seenMs, isStored, modRevision } of this.#samples.values()) {
       if (nowMs - seenMs >= silentMs) continue
       const otherMs = baseMs + nowMs
-      const ageMs = greets && modRevision < overdueBefore ? maxReportAgeMs : maxAgeMs
+      const ageMs = modRevision < overdueBefore ? maxReportAgeMs : maxAgeMs
       times.push(isStored && ownMs - otherMs <= ageMs ? Math.max(ownMs, otherMs) : otherMs)
     }
     times.sort((a, b) => a - b)
@@ -179,9 +178,9 @@ async function untilStale(
 }
 
 function sampleOf(kv: KeyValue, seenMs: number, isStored: boolean): Sample | undefined {
-  const { wallMs, greets } = objectFromBytes<ClockEntry>(kv.value) ?? {}
+  const { wallMs } = objectFromBytes<ClockEntry>(kv.value) ?? {}
   if (typeof wallMs !== 'number') return undefined
-  return { modRevision: kv.modRevision, baseMs: wallMs - seenMs, seenMs, isStored, greets: greets === true }
+  return { modRevision: kv.modRevision, baseMs: wallMs - seenMs, seenMs, isStored }
 }
 
 /** FNV-1a, mixed: by itself it keeps the order of two instances over many occurrences that differ in their last digits only. */

@@ -5,10 +5,9 @@ import { pause } from '../../core/contracts/waiting.ts'
 import { withLinks } from './queue-link.ts'
 import { QueueOverview } from './queue-overview.ts'
 import { QueueService } from './queue-service.ts'
-import { under } from './safe-bed.test-support.ts'
 
 async function backlog(app: App, length: number) {
-  const queues = new QueueService(under('0.5', app))
+  const queues = new QueueService(app)
   const queue = queues.open('mails')
   const ids = Array.from({ length }, (_, i) => `mail/${i}`)
   await queue.addMany(ids.map((id, i) => ({ id, data: i, key: i % 2 === 0 ? 'issue-1' : 'issue-12' })))

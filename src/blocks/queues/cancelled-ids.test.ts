@@ -1,10 +1,9 @@
-import { describe, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { ownedBy } from '../../core/block/owned-work.ts'
 import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { QueueEnd } from './bridges/queue-end.ts'
 import type { Queue } from './queue.ts'
 import { QueueService } from './queue-service.ts'
-import { under } from './safe-bed.test-support.ts'
 
 type Add = (queue: Queue<string>, app: App) => Promise<unknown>
 const job = { id: 'größe/1', delay: '2s' } as const
@@ -31,25 +30,20 @@ const ownAdds: Record<string, Add> = {
   },
 }
 
-describe.each(Object.entries(ownAdds))('%s', (_, add) => {
-  test.each([
-    ['0.4', []],
-    ['0.5', ['Tuesday']],
-  ] as const)('with compatibility %s, a cancelled id then runs %j', (release, runs) =>
-    simulate(async (app) => expect(await runsAfter(under(release, app), add)).toEqual(runs)),
-  )
-})
+test.each(Object.entries(ownAdds))('%s replaces a cancelled job', (_, add) =>
+  simulate(async (app) => expect(await runsAfter(app, add)).toEqual(['Tuesday'])),
+)
 
 test.each<[string, Add]>([
   ['a bridge', (queue) => new QueueEnd(queue).send({ id: job.id, data: 'Monday', header: { atMs: 0 } })],
   ['an actor', (queue) => queue.add('Monday', { ...job, [ownedBy]: {} } as never)],
 ])('a repeated delivery by %s brings no cancelled job back', (_, add) =>
-  simulate(async (app) => expect(await runsAfter(under('0.5', app), add)).toEqual([])),
+  simulate(async (app) => expect(await runsAfter(app, add)).toEqual([])),
 )
 
 test('a waiter hears of the cancellation, and the replacement keeps its id once it has completed', () =>
   simulate(async (app) => {
-    const queue = new QueueService(under('0.5', app)).open<string>('reminders')
+    const queue = new QueueService(app).open<string>('reminders')
     queue.process(({ data }) => data)
     const first = (await queue.add('Monday', job)).result().catch((error: unknown) => error)
     await sleep(app.world, 500)

@@ -1,6 +1,5 @@
 // Engines keep a cancelled job's id taken, so that a repeated delivery cannot bring the job back. A user's `add` may.
 import { ownedBy } from '../../core/block/owned-work.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { ifError } from '../../core/contracts/errors.ts'
 import type { WriteOptions } from '../../core/contracts/store.ts'
 import type { JobOptions } from './job-options.ts'
@@ -14,9 +13,8 @@ export function relayed<Options extends JobOptions>(options: Options): Options {
   return { ...options, [isRelayed]: true }
 }
 
-export function replacesCancelled({ world }: QueueLink, options: JobOptions): boolean {
-  const isOwn = options.id !== undefined && !(isRelayed in options) && !(ownedBy in options)
-  return isOwn && !keeps(world, 'cancelled-ids')
+export function replacesCancelled(options: JobOptions): boolean {
+  return options.id !== undefined && !(isRelayed in options) && !(ownedBy in options)
 }
 
 /** Removes the cancelled jobs among these. Returns the ids that may be free now. */

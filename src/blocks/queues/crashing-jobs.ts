@@ -5,10 +5,9 @@ import { commandLine, logStuck, stuckAfterMs } from '../../core/block/stuck-work
 import type { StoredJob } from '../../core/contracts/job-store.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import { pause, settledWithin } from '../../core/contracts/waiting.ts'
-import { type Claim, type Decide, unchanged } from './claims/claim.ts'
+import { type Claim, type Decide, unchanged, unclaimed } from './claims/claim.ts'
 import type { ClaimLoop } from './claims/claim-loop.ts'
 import { headerIn, type JobFailure, type JobNote, noteOf, noteText } from './job-record.ts'
-import { unclaimed } from './upgrade/job-lender.ts'
 
 const suspectCrashes = 2
 const lookMs = 100

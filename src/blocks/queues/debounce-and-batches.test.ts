@@ -9,9 +9,8 @@ import {
 } from '../../core/block/test-bed.test-support.ts'
 import type { BatchJob } from './job-batches.ts'
 import { QueueService } from './queue-service.ts'
-import { under } from './safe-bed.test-support.ts'
 
-const open = (app: App) => new QueueService({ ...under('0.6', app), ttl: '2s' })
+const open = (app: App) => new QueueService({ ...app, ttl: '2s' })
 const numbers = (count: number) => Array.from({ length: count }, (_, data) => ({ data }))
 
 function secondsSince({ world: { clock } }: App): () => number {

@@ -4,7 +4,7 @@
 //     inbox/KEY         a notice, which replaces the mark in the commit that ends the work
 //
 // A workflow that ends in a host of its actor type skips that queue: see `Shortcut`.
-// A SQL transaction, or a release before 0.5, ends work without a notice. The hook finds those by their marks.
+// A SQL transaction ends work without a notice. The hook finds such work by its mark.
 import { detached } from '../../core/base/async-context.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import {
@@ -210,7 +210,7 @@ export class Endings implements WorkPort {
     if (found === undefined || found.owner?.start === start) await this.#source.erase(id)
   }
 
-  /** A completed job has lost its header, and an earlier release drops the owner at `continueAsNew`. */
+  /** A completed job has lost its header, and a continued run may have lost its owner. */
   async #findOwn(id: string, start: string | undefined) {
     const found = await this.#source.find(id)
     return (found?.owner?.start ?? start) === start ? found : undefined

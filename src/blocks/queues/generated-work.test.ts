@@ -6,7 +6,6 @@ import { SeededRandom } from '../../testing/world/seeded-random.ts'
 import type { Delivery } from './delivery.ts'
 import { QueueService } from './queue-service.ts'
 import type { Queue } from './queue.ts'
-import { under } from './safe-bed.test-support.ts'
 
 interface Work {
   /** A job key. Plain jobs use `ada` and `ben`, and each debounce id is its own key. */
@@ -16,7 +15,7 @@ interface Work {
 
 const name = 'generated'
 const settings = { perKey: { concurrency: 1 }, attempts: 1_000, backoff: { first: 5, max: 20 } }
-const open = (app: App) => new QueueService({ ...under('0.6', app), ttl: '1m' })
+const open = (app: App) => new QueueService({ ...app, ttl: '1m' })
 
 class Ledger {
   readonly faults: string[] = []

@@ -13,7 +13,7 @@ async function commit({ store }: App, ...jobs: readonly JobWrites[]): Promise<bo
 test.each([3, 1_100])('%i jobs of transactions run in commit order, and later adds behind them', (count) =>
   simulate(async (app) => {
     await using queues = new QueueService(app)
-    const queue = queues.open<number>('ordered', { results: { most: 0 } })
+    const queue = queues.open<number>('ordered', { results: { max: 0 } })
     const last = await queue.writes(count - 1)
     const others = await Promise.all(Array.from({ length: count - 1 }, (_, n) => queue.writes(n)))
     while (others.length > 0) await commit(app, ...others.splice(0, 100))

@@ -3,16 +3,23 @@ import { textFromBytes } from '../../core/base/bytes.ts'
 import { grouped } from '../../core/base/grouped.ts'
 import { deleteKey, isAbsent, writtenAt } from '../../core/block/key-operations.ts'
 import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
-import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { QueueStatus, StoredJob } from '../../core/contracts/job-store.ts'
-import type { CallOptions, Compare, KeyValue, Operation } from '../../core/contracts/store.ts'
+import type {
+  CallOptions,
+  Compare,
+  KeyValue,
+  Operation,
+  RangeReply,
+  RangeRequest,
+  Store,
+} from '../../core/contracts/store.ts'
 import { inChunks } from '../../core/messages/in-chunks.ts'
+import { isLeftToWorker } from './adapters/open-jobs.ts'
 import { type Addition, additionOf } from './job-addition.ts'
-import { hasEnded } from './job-end.ts'
+import { hasEnded, isReplaceable } from './job-end.ts'
 import { headerOf, type JobHeader } from './job-record.ts'
 import { lastSegment } from './queue-keys.ts'
 import type { QueueLink } from './queue-link.ts'
-import { interopKey, oldJobsRange, readRanges } from './upgrade/layout-state.ts'
 
 export interface Writes {
   readonly compare: readonly Compare[]
@@ -36,7 +43,7 @@ export async function inboxWrites(link: QueueLink, { job }: Addition): Promise<W
   return { compare, then: [{ op: 'put', key, value: Buffer.from(job.body) }] }
 }
 
-export async function isIdFree(link: QueueLink, id: string): Promise<Compare[]> {
+async function isIdFree(link: QueueLink, id: string): Promise<Compare[]> {
   return [isAbsent(link.keys.of('inbox', id)), await hasNoJob(link, id)]
 }
 
@@ -58,23 +65,23 @@ async function hasNoJob(link: QueueLink, id: string): Promise<Compare> {
 
 async function mayReplace(link: QueueLink, job: StoredJob | undefined): Promise<boolean> {
   if (job === undefined || !hasEnded(job)) return false
-  return job.state === 'dead' || job.uniqueUntilMs <= (await link.status()).nowMs
+  return job.state === 'dead' || isReplaceable(job, (await link.status()).nowMs)
 }
 
 /** Moves in, in commit order, all jobs that were committed before the call. */
 export async function emptyInbox(link: QueueLink, call: CallOptions = {}): Promise<void> {
   const { store, keys } = link
   const range = keys.range('inbox')
-  const [first, old] = await readRanges(
+  const [first, restricted] = await readRanges(
     store,
     [
       { ...range, limit: pageMax, skipCount: true },
-      { ...oldJobsRange(keys), countOnly: true },
+      { ...keys.range('jobs'), countOnly: true },
     ],
     call,
   )
-  if (first === undefined || first.count === 0) return
-  if (!first.more && old?.count === 0) return await moveAll(link, byCreation(first.kvs), call)
+  if (first?.more === false && restricted?.count === 0)
+    return await moveAll(link, byCreation(first.kvs), call)
   const { kvs } = await readWholeRange(store, { ...range, keysOnly: true }, call)
   await catchUp(link, call)
   await moveListed(link, kvs, call)
@@ -186,22 +193,31 @@ function parentsFirst(entries: readonly Entry[]): Entry[] {
   return sorted
 }
 
-/** Moves in the jobs that were added as version 0.1.0 does, if the caller may and the store has room. Resolves with the length of the inbox. */
-export async function catchUp(
-  { store, keys, upgrades, queue }: QueueLink,
+/** Moves in the jobs of restricted roles, if the caller may and the store has room. Counts the jobs still outside. */
+export async function catchUp(link: QueueLink, call?: CallOptions): Promise<number> {
+  const { store, keys, jobs, queue } = link
+  const ranges = [keys.range('inbox'), keys.range('jobs')].map((range) => ({ ...range, countOnly: true }))
+  const [inbox = 0, restricted = 0] = (await readRanges(store, ranges, call)).map(({ count }) => count)
+  try {
+    if (restricted > 0) await jobs.migrate(queue, call)
+    return inbox
+  } catch (error) {
+    if (!isLeftToWorker(error)) throw error
+    return inbox + restricted
+  }
+}
+
+/** Reads all ranges at one revision. */
+export async function readRanges(
+  store: Store,
+  requests: readonly RangeRequest[],
   call?: CallOptions,
-): Promise<number> {
-  const ranges = [keys.range('inbox'), oldJobsRange(keys), { key: interopKey(keys) }]
-  const [inbox, ...old] = await readRanges(
-    store,
-    ranges.map((range) => ({ ...range, countOnly: true })),
+): Promise<Omit<RangeReply, 'revision'>[]> {
+  const { replies } = await store.txn(
+    { then: requests.map((request) => ({ op: 'range', ...request })) },
     call,
   )
-  if (old.some(({ count }) => count > 0))
-    await upgrades.catchUp(queue, call).catch((error: unknown) => {
-      if (!isAlthingError(error, 'permission-denied') && !isAlthingError(error, 'no-space')) throw error
-    })
-  return inbox?.count ?? 0
+  return replies.filter((reply) => reply.op === 'range')
 }
 
 export function openJobsIn({ counts }: QueueStatus): number {

@@ -8,7 +8,6 @@ import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import type { JobChange, JobStep, StoredJob } from '../../core/contracts/job-store.ts'
 import type { WriteOptions } from '../../core/contracts/store.ts'
 import { pause, untilAborted } from '../../core/contracts/waiting.ts'
-import type { World } from '../../core/contracts/world.ts'
 import { sendOptionNames } from '../../core/messages/message.ts'
 import type { Addition } from './job-addition.ts'
 import { fateOf, type IdOwner } from './job-duplicates.ts'
@@ -18,7 +17,7 @@ import type { QueueLink } from './queue-link.ts'
 
 /** Options for `queue.debounce`. Those of the last call apply to the job. Each `key` has its own ids. */
 export interface DebounceOptions
-  extends Omit<JobOptions, 'id' | 'delay' | 'at' | 'after' | 'afterAny' | 'onEnd' | 'lossesMax'> {
+  extends Omit<JobOptions, 'id' | 'delay' | 'at' | 'after' | 'afterAny' | 'onEnd'> {
   /** How long the job waits after the last call. */
   readonly delay: Duration
   /** How long the job waits at most after the first call, however many follow. Default: no limit. */
@@ -51,7 +50,7 @@ const raceBackoff = { minMs: 2, maxMs: 100 }
 const turnsOfLinks = new WeakMap<QueueLink, Map<string, Turn>>()
 
 /** Throws `invalid-argument`. */
-export function debounceRule(world: World, id: string, given: DebounceOptions): Rule & { job: JobOptions } {
+export function debounceRule(id: string, given: DebounceOptions): Rule & { job: JobOptions } {
   const known = [...optionNames, ...sendOptionNames, ...writeNames]
   const { delay, maxDelay, ...job } = callOptions({ ...given }, known)
   const delayMs = durationArgument('delay', delay)

@@ -1,10 +1,9 @@
 import { deleteKey, putJson } from '../../core/block/key-operations.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import type { JobChange, StoredJob } from '../../core/contracts/job-store.ts'
 import { limitsOf, type Operation } from '../../core/contracts/store.ts'
 import { resultJson, valueDialects } from '../../core/contracts/values.ts'
 import { reject, type RetryWish } from '../../core/retries/retry-errors.ts'
-import { decideRetry } from '../../core/retries/retry-policy.ts'
+import { decideRetry, type RetryPolicy } from '../../core/retries/retry-policy.ts'
 import { noticeWrites } from './endings.ts'
 import { jobOutcome, ownedJob } from './job-endings.ts'
 import {
@@ -20,8 +19,6 @@ import {
 import type { QueueKeys } from './queue-keys.ts'
 import type { JobUpdate, QueueLink } from './queue-link.ts'
 import type { QueueSettings } from './queue-settings.ts'
-import { sharedEnd } from './upgrade/old-end.ts'
-import type { JobRetryPolicy } from './job-retries.ts'
 
 /** The event of a completion carries the result, which may be trimmed before it is read. This stands in for a large one. */
 export const resultInNote = '?'
@@ -32,8 +29,13 @@ export function hasEnded({ state }: Pick<StoredJob, 'state'>): boolean {
   return state === 'completed' || state === 'cancelled' || state === 'dead'
 }
 
+/** Whether a new job may take this one's id. */
+export function isReplaceable(job: StoredJob, nowMs: number): boolean {
+  return job.state === 'dead' || (hasEnded(job) && job.uniqueUntilMs <= nowMs)
+}
+
 /** A result that cannot be kept ends the job with the dead: another attempt could not help. */
-export function resultText(result: unknown, { store, world }: QueueLink): string {
+export function resultText(result: unknown, { store }: QueueLink): string {
   if (result === undefined) return ''
   try {
     const text = resultJson('result', result, valueDialects.internal)
@@ -59,7 +61,7 @@ export function completion(
   const event = resultEvent(result)
   const hasResults = results.most > 0 && results.forMs > 0
   const isKept = hasResults || job.uniqueUntilMs > job.atMs || ownedJob(link.keys, job) !== undefined
-  const keepsData = hasResults && (results.data ?? !keeps(link.world, 'completed-data'))
+  const keepsData = hasResults && results.data !== false
   const change: JobChange = isKept
     ? {
         id,
@@ -98,7 +100,7 @@ export function cancellation(link: QueueLink, job: StoredJob): JobUpdate {
 export function failure(
   link: QueueLink,
   job: StoredJob,
-  policy: JobRetryPolicy,
+  policy: RetryPolicy,
   failed: JobFailure,
   wish: RetryWish = {},
 ): JobUpdate {
@@ -115,7 +117,7 @@ export function failure(
     { ...wish, isUncounted },
     { jitter: link.world.random, doublings: Math.max(0, earlier - Number(isUncounted)) },
   )
-  if (delayMs === undefined) return death(link, { ...job, attempts: counted }, failed, policy.isPatient)
+  if (delayMs === undefined) return death(link, { ...job, attempts: counted }, failed)
   // Engines keep the order of a key only behind a job that has an attempt.
   const keepsPlace = wish.refusedSinceMs !== undefined || (link.keepsPlaces && job.key !== '')
   const attempts = keepsPlace ? Math.max(1, counted) : counted
@@ -125,7 +127,7 @@ export function failure(
     failure: failed,
     losses: losses || undefined,
     crashes: isLoss ? before.crashes : undefined,
-    isPatient: policy.isPatient || undefined,
+    isPatient: true,
     refusedSinceMs: wish.refusedSinceMs ?? before.refusedSinceMs,
     uncounted: attempts - counted || undefined,
   })
@@ -134,9 +136,9 @@ export function failure(
   }
 }
 
-export function death(link: QueueLink, job: StoredJob, failed: JobFailure, isPatient = false): JobUpdate {
+export function death(link: QueueLink, job: StoredJob, failed: JobFailure): JobUpdate {
   const { id, attempts, version: ifVersion } = job
-  const note = noteText({ failure: failed, isPatient: isPatient || undefined })
+  const note = noteText({ failure: failed })
   return ending(link, job, {
     id,
     ifDelivery: job.delivery || undefined,
@@ -162,19 +164,11 @@ export function endNotice(
 
 /** Only a completion has a `result`. */
 function ending(link: QueueLink, job: StoredJob, change: JobChange, result?: string): JobUpdate {
-  const { dependents, isShared } = noteOf(job)
+  const { dependents } = noteOf(job)
   const owned = ownedJob(link.keys, job)
-  if (dependents === undefined && owned === undefined && isShared !== true) return { change }
+  if (dependents === undefined && owned === undefined) return { change }
   const notice =
     dependents === undefined ? [] : endNotice(link.keys, job.id, dependents, result !== undefined)
   if (owned !== undefined) notice.push(...noticeWrites(link.world, owned, jobOutcome(change, result)))
-  if (isShared !== true) return { change, txn: { compare: [], then: notice } }
-  const { compare, then } = sharedEnd(
-    link,
-    job,
-    result ? { ...change, note: `{"result":${result}}` } : change,
-  )
-  // Both together would take room from `atEnd`, so a worker copies that completion later.
-  const isCrowded = result !== undefined && notice.length > 0
-  return { change, txn: { compare, then: isCrowded ? notice : [...notice, ...then] } }
+  return { change, txn: { compare: [], then: notice } }
 }

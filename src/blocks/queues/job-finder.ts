@@ -135,29 +135,6 @@ export async function findJobs(
   return left.length === 0 ? { jobs } : { jobs, cursor: `${left[0]}:${at ?? ''}` }
 }
 
-/** Lists in the order of version 0.1.0, whose cursor is an id. No index has that order, so each page reads all jobs of the state. */
-export async function findJobsById(
-  link: QueueLink,
-  { limit = 0, cursor, ...filter }: Partial<JobFilter>,
-  call: CallOptions,
-): Promise<JobPage> {
-  const most = limit > 0 ? Math.min(Math.ceil(limit), examinedMax) : examinedMax
-  const direction = filter.state === 'completed' || filter.state === 'cancelled' ? -1 : 1
-  const compare = (a: string, b: string): number => direction * (Number(a > b) - Number(a < b))
-  let first: (readonly [segment: string, job: JobSummary])[] = []
-  let page: JobPage | undefined
-  do {
-    page = await findJobs(link, { ...filter, cursor: page?.cursor }, call)
-    const found = page.jobs.map((job) => [encodeURIComponent(job.id), job] as const)
-    first = [...new Map([...first, ...found])]
-      .filter(([id]) => cursor === undefined || compare(id, cursor) > 0)
-      .sort(([a], [b]) => compare(a, b))
-      .slice(0, most + 1)
-  } while (page.cursor !== undefined)
-  const jobs = first.slice(0, most).map(([, job]) => job)
-  return first.length > most ? { jobs, cursor: first[most - 1]?.[0] } : { jobs }
-}
-
 /** The jobs whose id starts with `prefix`, in any state. Redis finds a generated id only as a whole. */
 export async function findJobsByPrefix(
   { store, keys, jobs, queue, world }: QueueLink,

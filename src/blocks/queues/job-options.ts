@@ -1,5 +1,4 @@
 import { warnOfNoEffect } from '../../core/contracts/known-options.ts'
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { WriteOptions } from '../../core/contracts/store.ts'
@@ -16,14 +15,12 @@ import { startTimeOf } from '../../core/messages/start-time.ts'
 import type { BackoffOption } from '../../core/retries/retry-policy.ts'
 import type { JobHeader } from './job-record.ts'
 import { backoffFrom } from './queue-settings.ts'
-import type { Setting } from '../../core/contracts/call-options.ts'
-import type { Lenient } from '../../core/base/lenient.ts'
 
 /** Options for adding a job. */
 export interface JobOptions extends MessageOptions, Omit<WriteOptions, 'timeout'> {
   /**
    * A unique id for deduplication. Jobs with the same id are ignored until this one has ended, and for at
-   * least ten minutes after it was added. Under `compatibility: '0.5'`, a cancelled job's id is free at once. Default: a generated id.
+   * least ten minutes after it was added. A cancelled job's id is free at once. Default: a generated id.
    */
   readonly id?: string
   /** Groups jobs, for example by customer. The queue's `perKey` limits apply to each key separately. */
@@ -40,7 +37,7 @@ export interface JobOptions extends MessageOptions, Omit<WriteOptions, 'timeout'
   /** Runs the job even if a job in `after` fails. Default false. */
   readonly afterAny?: boolean
   /** The name of the hook that is called at each ending of this job. See `Queue.onEnd`. Default: none. */
-  readonly onEnd?: Lenient<string>
+  readonly onEnd?: string
   /**
    * The maximum number of attempts before the job goes to the dead-letter queue. Default: the queue's
    * setting.
@@ -50,32 +47,17 @@ export interface JobOptions extends MessageOptions, Omit<WriteOptions, 'timeout'
   readonly backoff?: BackoffOption
   /** How many attempts may be lost to worker crashes without counting towards `attempts`. Default 0. */
   readonly maxLosses?: number
-  /** @deprecated Use `maxLosses`. */
-  readonly lossesMax?: number
 }
 
 export const jobOptionNames = [
-  ...[
-    'id',
-    'key',
-    'delay',
-    'at',
-    'after',
-    'afterAny',
-    'onEnd',
-    'attempts',
-    'backoff',
-    'maxLosses',
-    'lossesMax',
-    'fence',
-  ],
+  ...['id', 'key', 'delay', 'at', 'after', 'afterAny', 'onEnd', 'attempts', 'backoff', 'maxLosses', 'fence'],
   ...sendOptionNames,
 ]
 
 const uniqueForMs = 600_000
 
 /** Throws `invalid-argument`. */
-export function headerFrom(options: JobOptions, atMs: number, setting?: Setting): JobHeader {
+export function headerFrom(options: JobOptions, atMs: number): JobHeader {
   // Most jobs say nothing of themselves.
   if (Object.keys(options).length === 0 && currentScope() === undefined)
     return { atMs, traceparent: currentTraceparent() }
@@ -88,8 +70,7 @@ export function headerFrom(options: JobOptions, atMs: number, setting?: Setting)
         field: 'transaction',
       },
     )
-  const { id, key, after, afterAny, attempts, backoff } = options
-  const { lossesMax } = resolveAliases(options, { maxLosses: 'lossesMax' })
+  const { id, key, after, afterAny, attempts, backoff, maxLosses } = options
   const { notBeforeMs, delayMs } = startTimeOf(options, atMs, 'job')
   if (after !== undefined && !Array.isArray(after as unknown))
     throw invalidArgument('after', after, 'a list of jobs or ids')
@@ -103,7 +84,7 @@ export function headerFrom(options: JobOptions, atMs: number, setting?: Setting)
     afterAny,
     attemptsMax: attempts === undefined ? undefined : wholeNumber('attempts', attempts, 1, 1_000),
     uniqueUntilMs: id === undefined ? undefined : atMs + uniqueForMs,
-    backoff: backoff === undefined ? undefined : backoffFrom(backoff, setting),
-    lossesMax: lossesMax === undefined ? undefined : wholeNumber('lossesMax', lossesMax, 0, 1_000),
+    backoff: backoff === undefined ? undefined : backoffFrom(backoff),
+    lossesMax: maxLosses === undefined ? undefined : wholeNumber('maxLosses', maxLosses, 0, 1_000),
   }
 }

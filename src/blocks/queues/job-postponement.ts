@@ -2,10 +2,9 @@
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import type { JobChange, QueueLimits, StoredJob } from '../../core/contracts/job-store.ts'
 import type { WriteOptions } from '../../core/contracts/store.ts'
-import type { Claim } from './claims/claim.ts'
+import { type Claim, unclaimed } from './claims/claim.ts'
 import { attemptsOf, noteOf, noteText } from './job-record.ts'
 import type { JobUpdate, QueueLink } from './queue-link.ts'
-import { unclaimed } from './upgrade/job-lender.ts'
 
 /** A handler that is still running after its timeout. */
 export interface Overrun {

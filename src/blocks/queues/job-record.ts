@@ -42,7 +42,7 @@ export interface JobFailure {
   readonly message: string
   readonly stack?: string | undefined
   readonly worker?: string | undefined
-  /** With `compatibility: '0.7'`, a copy of the error: its class's `name`, its `code`, `status` and `cause`. */
+  /** A copy of the error: its class's `name`, its `code`, `status` and `cause`. */
   readonly cause?: StoredError | undefined
 }
 
@@ -66,7 +66,7 @@ export interface JobNote {
   readonly aloneIn?: number | undefined
   /** The delivery in which a prefetching worker started the job's last attempt. */
   readonly startedIn?: number | undefined
-  /** True if the job first failed under `compatibility: '0.5'`. */
+  /** Set with each retry. Without it, a worker of the previous release gives the job only 3 attempts by default. */
   readonly isPatient?: true | undefined
   /** When a resilience policy first refused a call of the job, in Unix milliseconds. */
   readonly refusedSinceMs?: number | undefined
@@ -74,8 +74,6 @@ export interface JobNote {
   readonly uncounted?: number | undefined
   /** When the hold ends that has postponed the job, on the engine's clock. */
   readonly heldUntilMs?: number | undefined
-  /** True if processes that still run Althing 0.1.0 can also see and cancel this job. */
-  readonly isShared?: true | undefined
   /** The name under which the jobs that depend on this one are listed. */
   readonly dependents?: string | undefined
   /** For a blocked job: how many dependencies were looked up, and how many of them are unfinished. */
@@ -96,10 +94,6 @@ export function attemptsOf(job: { readonly note: string; readonly attempts: numb
 export function noteText(note: JobNote): string {
   const text = exactJson(note)
   return text === '{}' ? '' : text
-}
-
-export function sharedNote(job: { readonly note: string }): string {
-  return noteText({ ...noteOf(job), isShared: true })
 }
 
 /** The body of a stored job: a record as text. A cancelled job keeps none, and a completed one may not. */

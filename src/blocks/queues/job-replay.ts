@@ -1,8 +1,7 @@
 import { keySegment, nameOfSegment } from '../../core/block/names.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import type { StoredJob } from '../../core/contracts/job-store.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
-import { headerIn, type JobHeader, noteOf } from './job-record.ts'
+import { headerIn, type JobHeader } from './job-record.ts'
 import type { QueueLink } from './queue-link.ts'
 
 const readMax = 100
@@ -21,8 +20,6 @@ export function replayedHeader(
   const isEarly = dead.attempts === 0 && dueMs > nowMs + (pacedMs ?? 0)
   const delayMs = isEarly ? before.delayMs && Math.ceil(dueMs - nowMs) : pacedMs
   const notBeforeMs = isEarly ? dueMs : pacedMs === undefined ? undefined : nowMs + pacedMs
-  if (keeps(world, 'replay-time') && noteOf(dead).isPatient !== true && replayedAtMs === undefined)
-    return { ...header, atMs: nowMs, delayMs, notBeforeMs }
   return {
     ...header,
     replayedAtMs: nowMs,

@@ -13,14 +13,11 @@ import type {
 import { pause, untilAborted } from '../../core/contracts/waiting.ts'
 import { annotate } from '../../core/contracts/tracing.ts'
 import { Chore } from './claims/chore.ts'
+import { readRanges } from './inbox.ts'
 import { hasEnded, resultInNote } from './job-end.ts'
-import { JobIntake } from './job-intake.ts'
 import { noteOf } from './job-record.ts'
 import { endsJob } from './model/records.ts'
 import type { QueueLink } from './queue-link.ts'
-import { readRanges } from './upgrade/layout-state.ts'
-import { OldProducer } from './upgrade/old-producer.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { revivedError } from '../../core/retries/stored-error.ts'
 
 type End = Pick<StoredJob, 'state' | 'note' | 'attempts'>
@@ -32,8 +29,6 @@ interface Waiters {
   cancelled?: End
   /** Stops the stream that follows this job alone. */
   alone?: AbortController | undefined
-  /** Stops the wait for an end in the layout of version 0.1.0. */
-  inOldLayout?: AbortController | undefined
 }
 
 const retryMs = 200
@@ -44,7 +39,8 @@ const aloneCost = 4
 const maxForeignEnds = 16
 const aloneMs = 60_000
 const maxAlone = 256
-const places = ['inbox', 'jobs', 'done', 'dead']
+/** Where a job waits until it is moved in. */
+const places = ['inbox', 'jobs'] as const
 
 /**
  * Waits for the ends of jobs. Callers share one stream of the queue's events, which is cheapest while those concern them.
@@ -61,7 +57,6 @@ export class JobResults {
   #shared: { readonly ids: Set<string>; readonly over: AbortController; isOpen: boolean } | undefined
   #foreignEnds = 0
   #aloneUntilMs = -Infinity
-  #old: OldProducer | undefined
 
   constructor(link: QueueLink) {
     this.#link = link
@@ -71,9 +66,6 @@ export class JobResults {
   async of(name: string, signal: AbortSignal): Promise<unknown> {
     const id = keySegment('id', name)
     annotate({ 'messaging.message.id': name })
-    const { oldProducer } = JobIntake.of(this.#link)
-    const end = oldProducer && (await oldProducer.endOf(id, signal))
-    if (end !== undefined) return resultIn(name, end)
     const known: Waiters = this.#waiting.get(id) ?? { end: createDeferred(), callers: 0 }
     known.callers += 1
     this.#waiting.set(id, known)
@@ -99,8 +91,7 @@ export class JobResults {
     else this.#followShared(id)
   }
 
-  #forget(id: string, { inOldLayout, alone }: Waiters): void {
-    inOldLayout?.abort()
+  #forget(id: string, { alone }: Waiters): void {
     alone?.abort()
     this.#waiting.delete(id)
     this.#unread.delete(id)
@@ -173,8 +164,7 @@ export class JobResults {
     const isGone = to === 'completed' || to === 'removed'
     if (to === 'cancelled') {
       waiters.cancelled = { state: to, attempts, note: '' }
-      if (keeps(this.#link.world, 'cancelled-ids')) waiters.end.resolve(waiters.cancelled)
-      else this.#read([id])
+      this.#read([id])
     } else if (isGone && from === 'active' && isResult(text))
       waiters.end.resolve({ state: 'completed', attempts, note: text && `{"result":${text}}` })
     else if (isGone || to === 'dead') this.#read([id])
@@ -197,8 +187,7 @@ export class JobResults {
       const found = await this.#find(ids)
       void this.#readLater(ids.filter((_, i) => found[i] === 'inbox'))
       for (const [i, job] of found.entries())
-        if (job === 'old-layout') void this.#awaitInOldLayout(ids[i] as string)
-        else if (job === undefined || (job !== 'inbox' && hasEnded(job)))
+        if (job === undefined || (job !== 'inbox' && hasEnded(job)))
           waiters[i]?.end.resolve(job ?? waiters[i].cancelled)
     } catch (error) {
       this.#failIfRefused(error)
@@ -208,47 +197,25 @@ export class JobResults {
     this.#reading?.chore.request()
   }
 
-  async #find(ids: readonly string[]): Promise<readonly (StoredJob | 'inbox' | 'old-layout' | undefined)[]> {
-    const { store, keys, jobs, queue, upgrades } = this.#link
+  async #find(ids: readonly string[]): Promise<readonly (StoredJob | 'inbox' | undefined)[]> {
+    const { store, keys, jobs, queue } = this.#link
     const found = await jobs.get(queue, ids)
-    // The inbox or the old layout may hold a job that is not here yet, or that replaces an ended one.
-    if (
-      upgrades.isInNewLayout(queue) &&
-      found.every((job) => job !== undefined && !(hasEnded(job) && job.uniqueUntilMs > 0))
-    )
-      return found
+    // The inbox may hold a job that is not here yet, or that replaces an ended one.
+    if (found.every((job) => job !== undefined && !(hasEnded(job) && job.uniqueUntilMs > 0))) return found
     const replies = await readRanges(
       store,
-      ids.flatMap((id) => places.map((place) => ({ key: `${keys.prefix}${place}/${id}`, countOnly: true }))),
+      ids.flatMap((id) => places.map((place) => ({ key: keys.of(place, id), countOnly: true }))),
     )
-    return (await jobs.get(queue, ids)).map((job) => {
-      const [inbox, open, ...ended] = replies.splice(0, places.length).map(({ count }) => count > 0)
-      if (inbox === true) return 'inbox'
-      return open === true || (job === undefined && ended.includes(true)) ? 'old-layout' : job
-    })
+    return (await jobs.get(queue, ids)).map((job) =>
+      replies.splice(0, places.length).some(({ count }) => count > 0) ? 'inbox' : job,
+    )
   }
 
-  /** A job may leave the inbox for the old layout, without an event. */
+  /** A job whose id is taken leaves the inbox without an event. */
   async #readLater(ids: readonly string[]): Promise<void> {
     if (ids.length === 0 || this.#reading === undefined) return
     await pause(this.#link.world, inboxLookMs, this.#reading.over.signal)
     this.#read(ids.filter((id) => this.#waiting.has(id)))
-  }
-
-  /** The old layout has no events. */
-  async #awaitInOldLayout(id: string): Promise<void> {
-    const waiters = this.#waiting.get(id)
-    if (waiters === undefined || waiters.inOldLayout !== undefined) return
-    const { signal } = (waiters.inOldLayout = new AbortController())
-    try {
-      const end = await (this.#old ??= new OldProducer(this.#link)).endOf(id, signal)
-      if (end !== undefined) return waiters.end.resolve(end)
-      await pause(this.#link.world, retryMs, signal)
-      waiters.inOldLayout = undefined
-      if (!signal.aborted) this.#read([id])
-    } catch (error) {
-      if (!signal.aborted) waiters.end.reject(error)
-    }
   }
 
   #failIfRefused(error: unknown): void {

@@ -4,16 +4,13 @@ import { simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { retryAfter } from '../../core/retries/retry-errors.ts'
 import { operations } from './queue-operations.ts'
 import { QueueService } from './queue-service.ts'
-import { deskOf, under } from './safe-bed.test-support.ts'
+import { deskOf } from './safe-bed.test-support.ts'
 
 const inOrder = { perKey: { concurrency: 1 }, attempts: 1 }
 
-test.each([
-  ['0.6', ['1#1', '1#1', '1#1', '2#1', '3#1']],
-  ['0.5', ['1#1', '2#1', '3#1', '1#1', '1#1']],
-] as const)('under %s, a postponed job uses no attempt, and its key runs as %s', (release, expected) =>
+test('a postponed job uses no attempt, and keeps its place in its key', () =>
   simulate(async (app) => {
-    const queues = new QueueService(under(release, app))
+    const queues = new QueueService(app)
     const queue = queues.open<number>('updates', inOrder)
     await queue.addMany([1, 2, 3].map((data) => ({ data, id: `${data}`, key: 'ada' })))
     const ran: string[] = []
@@ -23,14 +20,13 @@ test.each([
       if (data === 1 && refusals-- > 0) throw retryAfter('1s', 'busy', { counts: false })
     })
     await queue.drained()
-    expect(ran).toEqual(expected)
-    expect((await queues.overview.job('updates', '1')).attempts).toBe(release === '0.6' ? 1 : undefined)
-  }),
-)
+    expect(ran).toEqual(['1#1', '1#1', '1#1', '2#1', '3#1'])
+    expect((await queues.overview.job('updates', '1')).attempts).toBe(1)
+  }))
 
 test('jobs that a hold has postponed run first when it is lifted, and other delays stay', () =>
   simulate(async (app) => {
-    const queue = new QueueService(under('0.6', app)).open<number>('updates', inOrder)
+    const queue = new QueueService(app).open<number>('updates', inOrder)
     const ran: string[] = []
     queue.process(({ data, attempt }) => void ran.push(`${data}#${attempt}`))
     for (const key of ['ada', 'ben']) await queue.hold('10m', { key })
@@ -49,33 +45,29 @@ test('jobs that a hold has postponed run first when it is lifted, and other dela
   }))
 
 test.each([
-  ['0.6', {}, true],
-  ['0.6', { data: false }, false],
-  ['0.6', { max: 0 }, false],
-  ['0.5', {}, false],
-  ['0.5', { data: true }, true],
-] as const)(
-  'under %s with results %o, a completed job keeps its key, and its data: %s',
-  (release, results, isKept) =>
-    simulate(async (app) => {
-      const queue = new QueueService(under(release, app)).open('mails', { results })
-      queue.process(() => 'sent')
-      await (await queue.add({ order: 'order-42' }, { id: 'a', key: 'café/7' })).result()
-      await queue.add({ order: 'order-42' }, { id: 'b', key: 'café/7', delay: '1h' })
-      await queue.cancel((await queue.add(0, { id: 'c', key: 'café/7', delay: '1h' })).id)
-      const find = async (prefix: string, by: 'key' | 'data') =>
-        (await operations.find.run(deskOf(app), { prefix, by, limit: 20 }, {})).map(
-          ({ id, state }) => `${id} ${state}`,
-        )
-      expect(await find('café/7', 'key')).toEqual(['b delayed', 'a completed', 'c cancelled'])
-      expect(await find('order-42', 'data')).toEqual(isKept ? ['b delayed', 'a completed'] : ['b delayed'])
-    }),
+  [{}, true],
+  [{ data: false }, false],
+  [{ max: 0 }, false],
+] as const)('with results %o, a completed job keeps its key, and its data: %s', (results, isKept) =>
+  simulate(async (app) => {
+    const queue = new QueueService(app).open('mails', { results })
+    queue.process(() => 'sent')
+    await (await queue.add({ order: 'order-42' }, { id: 'a', key: 'café/7' })).result()
+    await queue.add({ order: 'order-42' }, { id: 'b', key: 'café/7', delay: '1h' })
+    await queue.cancel((await queue.add(0, { id: 'c', key: 'café/7', delay: '1h' })).id)
+    const find = async (prefix: string, by: 'key' | 'data') =>
+      (await operations.find.run(deskOf(app), { prefix, by, limit: 20 }, {})).map(
+        ({ id, state }) => `${id} ${state}`,
+      )
+    expect(await find('café/7', 'key')).toEqual(['b delayed', 'a completed', 'c cancelled'])
+    expect(await find('order-42', 'data')).toEqual(isKept ? ['b delayed', 'a completed'] : ['b delayed'])
+  }),
 )
 
 test("a purge erases one key's completed jobs, and nothing else", () =>
   simulate(async (app) => {
     const { overview } = new QueueService(app)
-    const queue = new QueueService(under('0.6', app)).open('mails')
+    const queue = new QueueService(app).open('mails')
     queue.process(() => 'sent')
     for (const key of ['ada', 'ben']) await (await queue.add(`secret of ${key}`, { id: key, key })).result()
     await queue.add('later', { key: 'ada', delay: '1h' })
@@ -92,7 +84,7 @@ test("a purge erases one key's completed jobs, and nothing else", () =>
 
 test('a completed job keeps only the start of large data', () =>
   simulate(async (app) => {
-    const queues = new QueueService(under('0.6', app))
+    const queues = new QueueService(app)
     const queue = queues.open('mails')
     queue.process(() => 'sent')
     const job = await queue.add({ order: 'order-42', text: '😀'.repeat(100_000) })

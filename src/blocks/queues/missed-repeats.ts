@@ -4,7 +4,7 @@ import { cronDefaults, missedLimit, missedPolicy } from '../cron/cron-definition
 import type { CronTimes } from '../cron/cron-times.ts'
 import type { MissedPolicy } from '../cron/cron-types.ts'
 
-/** Stored with the repeat. Workers of 0.5 keep these fields, but add only the newest occurrence. */
+/** Stored with the repeat. */
 export interface MissedRule {
   readonly missed?: MissedPolicy | undefined
   readonly maxMissed?: number | undefined
@@ -14,14 +14,14 @@ export interface MissedRule {
 export function missedRule({ missed, maxMissed }: MissedRule): MissedRule {
   return {
     ...(missed !== undefined && { missed: missedPolicy(missed) }),
-    ...(maxMissed !== undefined && { maxMissed: missedLimit('maxMissed', maxMissed) }),
+    ...(maxMissed !== undefined && { maxMissed: missedLimit(maxMissed) }),
   }
 }
 
 /** The occurrence with which a due repeat goes on after `lastMs`. It passes over all earlier ones. */
 export function dueOccurrence(
   times: CronTimes,
-  { missed = cronDefaults.missed, maxMissed = cronDefaults.missedMax }: MissedRule,
+  { missed = cronDefaults.missed, maxMissed = cronDefaults.maxMissed }: MissedRule,
   lastMs: number,
   nowMs: number,
 ): { readonly atMs: number; readonly isSkipped: boolean } {

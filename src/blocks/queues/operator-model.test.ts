@@ -8,7 +8,7 @@ import type { Delivery } from './delivery.ts'
 import { operations } from './queue-operations.ts'
 import { QueueService } from './queue-service.ts'
 import type { Queue } from './queue.ts'
-import { deskOf, under } from './safe-bed.test-support.ts'
+import { deskOf } from './safe-bed.test-support.ts'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'
 
 interface ModelJob {
@@ -119,7 +119,7 @@ class OperatorModel {
   #deploy(): void {
     this.#worker?.crash()
     this.#worker = this.#bed.spawn(`worker-${this.#deploys++}`, async (app) => {
-      new QueueService({ ...under(this.#random.pick(['0.4', '0.5'] as const), app), ttl: '2s' })
+      new QueueService({ ...app, ttl: '2s' })
         .open(name, { perKey: { concurrency: 1 }, backoff: { first: 100, max: 200 } })
         .process((job) => this.#handle(app, job), { concurrency: 2 })
     })

@@ -23,10 +23,9 @@ export async function checkProducerSettings(
   if (link.world.isServerless === true) return
   checked.add(link)
   const members = await firstMembers(link, closing, hasWorker)
-  // Workers of 0.3 report neither their version nor their settings.
-  if (members.length === 0 || members.some(({ althing }) => althing === undefined)) return
+  if (members.length === 0) return
   const workers = members.map(({ settings }) => settings ?? queueSettings())
-  const own = queueSettings(options, link.world)
+  const own = queueSettings(options)
   const advice = 'pass it where you call process(). add() also takes attempts and backoff'
   for (const name of given) {
     const field = name === 'keepFor' ? 'results' : name
@@ -39,7 +38,7 @@ export async function checkProducerSettings(
   }
 }
 
-type Member = { readonly althing?: string; readonly settings?: ReturnType<typeof queueSettings> }
+type Member = { readonly settings?: ReturnType<typeof queueSettings> }
 
 async function firstMembers(
   { world, store, keys }: QueueLink,

@@ -30,7 +30,7 @@ describe('adding', () => {
   test('waits while the queue is full, and then fails and names the bound', async () => {
     await simulate(async (app) => {
       await using queues = open(app)
-      const queue = queues.open<number>('small', { jobsMax: 2, waitTimeout: '3s' })
+      const queue = queues.open<number>('small', { maxJobs: 2, waitTimeout: '3s' })
       await queue.addMany([{ data: 1 }, { data: 2 }])
       const beganMs = app.world.clock.monotonicMs()
       await expect(queue.add(3)).rejects.toMatchObject({

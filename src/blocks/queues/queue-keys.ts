@@ -2,12 +2,11 @@ import { type ByteString, type KeySpan, prefixRange } from '../../core/base/byte
 import { keySegment } from '../../core/block/names.ts'
 
 export const queuesPrefix = '/althing/queues/'
-/** The worker that holds the jobs lent to version 0.1.0. It sorts after all real workers, outside their range. */
-export const lenderName = '~0.1.0'
 
 type Kind =
   | 'members'
   | 'inbox'
+  | 'jobs'
   | 'reuse'
   | 'repeats'
   | 'declared'
@@ -19,6 +18,7 @@ type Kind =
  *
  *     members/WORKER   on the worker's lease
  *     inbox/ID         a job that a user's transaction has added, until it is moved in
+ *     jobs/ID          a job that a restricted role has added, until it is moved in
  *     reuse/ID         exists while such a transaction may replace the ended job of this id
  *     repeats/ID       a job that comes again and again
  *     declared/ID      the repeats in one process's code, on its lease
@@ -44,8 +44,7 @@ export class QueueKeys {
 
   /** Returns the key range that holds records of this kind. */
   range(kind: Kind): KeySpan {
-    const key = this.of(kind, '')
-    return kind === 'members' ? { key, end: key + lenderName } : prefixRange(key)
+    return prefixRange(this.of(kind, ''))
   }
 }
 

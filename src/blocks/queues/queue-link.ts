@@ -1,5 +1,4 @@
 import { nameOfSegment } from '../../core/block/names.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { fenceCompare, fencedTxn, fencesOf } from '../../core/contracts/fenced-txn.ts'
 import type {
   EndedState,
@@ -11,7 +10,6 @@ import type {
   QueueStatus,
   StoredJob,
 } from '../../core/contracts/job-store.ts'
-import type { SqlJobStore } from '../../core/contracts/sql-jobs.ts'
 import {
   type CallOptions,
   type Compare,
@@ -21,11 +19,11 @@ import {
   type WriteOptions,
 } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { openJobs } from './adapters/open-jobs.ts'
+import { type MigratingJobs, openJobs } from './adapters/open-jobs.ts'
 import { JobBatcher, type StepOutcome } from './job-batcher.ts'
+import { moveDispatchedQueue } from './migrations/dispatched-queue.ts'
 import { QueueHolds } from './queue-holds.ts'
 import { QueueKeys } from './queue-keys.ts'
-import { UpgradingJobs } from './upgrade/upgrading-jobs.ts'
 
 /** An update of one job, with the other writes that must commit atomically with it. */
 export interface JobUpdate {
@@ -49,7 +47,7 @@ const trimMax = 1_000
 
 /** Opens a store's job storage and shares it between queues. */
 export class QueueLinks {
-  readonly jobs: UpgradingJobs
+  readonly jobs: MigratingJobs
   readonly store: Store
   readonly world: World
   readonly #links = new Map<string, QueueLink>()
@@ -57,10 +55,8 @@ export class QueueLinks {
   constructor(store: Store, world: World) {
     this.store = store
     this.world = world
-    const jobs = openJobs(store, world)
-    this.jobs = new UpgradingJobs(
-      jobs,
-      (queue) => new QueueLink({ store, world, jobs }, this.jobs, new QueueKeys(nameOfSegment(queue))),
+    this.jobs = openJobs(store, world, (jobs, queue, call) =>
+      moveDispatchedQueue(new QueueLink({ store, world, jobs }, new QueueKeys(nameOfSegment(queue))), call),
     )
   }
 
@@ -69,7 +65,7 @@ export class QueueLinks {
    * remains usable.
    */
   to(name: string): QueueLink {
-    const link = this.#links.get(name) ?? new QueueLink(this, this.jobs, new QueueKeys(name))
+    const link = this.#links.get(name) ?? new QueueLink(this, new QueueKeys(name))
     if (this.#links.size > linksMax) this.#links.clear()
     this.#links.set(name, link)
     return link
@@ -102,37 +98,25 @@ export async function withLinks<T>(
 export class QueueLink {
   readonly store: Store
   readonly world: World
-  readonly jobs: SqlJobStore
-  readonly upgrades: UpgradingJobs
+  readonly jobs: MigratingJobs
   readonly keys: QueueKeys
   /** The name that identifies the queue in the job store. */
   readonly queue: string
   readonly batcher: JobBatcher
   readonly holds: QueueHolds = new QueueHolds(this)
-  /**
-   * Whether workers of Althing 0.1.0 stop getting this queue's jobs once an upgraded worker has started. It
-   * is set if upgraded workers store state that 0.1.0 cannot read.
-   */
-  excludesOldWorkers = false
   /** Whether a job that is postponed without using an attempt holds back the later jobs of its key. */
-  keepsPlaces: boolean
+  keepsPlaces = true
   /** Whether this process has run a debounced job whose id may still be stored. */
   hasDebounced = false
   /** The most recent `add`, which closing waits for. */
   lastAdd: Promise<unknown> = Promise.resolve()
 
-  constructor(
-    { store, world, jobs }: Pick<QueueLink, 'store' | 'world' | 'jobs'>,
-    upgrades: UpgradingJobs,
-    keys: QueueKeys,
-  ) {
+  constructor({ store, world, jobs }: Pick<QueueLink, 'store' | 'world' | 'jobs'>, keys: QueueKeys) {
     this.store = store
     this.world = world
     this.jobs = jobs
-    this.upgrades = upgrades
     this.keys = keys
     this.queue = keys.segment
-    this.keepsPlaces = !keeps(world, 'postponed-order')
     this.batcher = new JobBatcher(jobs, world, keys.segment)
   }
 

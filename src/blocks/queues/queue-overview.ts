@@ -4,7 +4,6 @@ import { counted } from '../../core/base/counted.ts'
 import { deleteKey } from '../../core/block/key-operations.ts'
 import { keySegment, nameOfSegment } from '../../core/block/names.ts'
 import { checkLoss } from '../../core/contracts/check-loss.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { invalidArgument, isAlthingError, refusal, ifError } from '../../core/contracts/errors.ts'
 import type { EndedState, StoredJob } from '../../core/contracts/job-store.ts'
 import { checkOneOf } from '../../core/contracts/log-arguments.ts'
@@ -14,6 +13,7 @@ import type { World } from '../../core/contracts/world.ts'
 import { inChunks } from '../../core/messages/in-chunks.ts'
 import { dataText } from '../../core/messages/message.ts'
 import { storedNames } from '../../core/messages/stored-names.ts'
+import { isLeftToWorker } from './adapters/open-jobs.ts'
 import { catchUp, emptyInbox, stepBytesMax } from './inbox.ts'
 import { additionOf, startOf } from './job-addition.ts'
 import { JobDependencies } from './job-dependencies.ts'
@@ -21,7 +21,6 @@ import { cancellation, hasEnded } from './job-end.ts'
 import {
   detailsOf,
   findJobs,
-  findJobsById,
   type JobDetails,
   type JobFilter,
   type JobPage,
@@ -35,8 +34,6 @@ import { queuesPrefix } from './queue-keys.ts'
 import { type JobUpdate, type QueueLink, type QueueLinks, withLinks, withWrites } from './queue-link.ts'
 import { queueSettings } from './queue-settings.ts'
 import { type QueueSummary, summaryOf } from './queue-summary.ts'
-import { isWithOldWorker } from './upgrade/old-end.ts'
-import { setPaused } from './upgrade/old-pause.ts'
 import { callNames, callOptions, writeNames } from '../../core/contracts/call-options.ts'
 import { type Listing, listing, pagedListing } from '../../core/contracts/listing.ts'
 import { didYouMean } from '../../core/contracts/no-such-name.ts'
@@ -75,11 +72,6 @@ export interface PurgeOptions extends Selection {
   readonly state?: Exclude<JobState, 'cancelled'> | undefined
 }
 
-/** A table with an entry for each of these states needs none for `completed`, which 0.5 lacked. */
-type EarlierPurgeOptions = Omit<PurgeOptions, 'state'> & {
-  readonly state?: Exclude<PurgeOptions['state'], 'completed'> | `completed${string}`
-}
-
 /** `undefined`: the job is not meant any more. `misses`: how often its batch has changed meanwhile. */
 type Change = (link: QueueLink, job: StoredJob, misses: number) => JobUpdate | undefined
 
@@ -91,14 +83,12 @@ const missesMax = 3
 
 /** Inspects and manages all queues, for operators and custom dashboards. */
 export class QueueOverview {
-  readonly #world: World
   readonly #using: <T>(use: (links: QueueLinks) => Promise<T>) => Promise<T>
   /** By queue: the cancellations that have followed another in this tick, and those that took effect. */
   readonly #bursts = new Map<string, { readonly ids: string[]; readonly done: Promise<Set<string>> }>()
 
   /** Without `links`, each call opens its own. */
   constructor(store: Store, world: World, links?: QueueLinks) {
-    this.#world = world
     this.#using = async (use) => await (links === undefined ? withLinks(store, world, use) : use(links))
   }
 
@@ -115,7 +105,7 @@ export class QueueOverview {
     const read = async (cursor = options.cursor): Promise<JobPage> => {
       const filter = callOptions(options, filterNames)
       return await this.#on(queue, filter, async (link, call) => {
-        const page = await finderOf(link)(link, { ...filter, cursor }, call)
+        const page = await findJobs(link, { ...filter, cursor }, call)
         if (page.jobs.length === 0) await assertKnown(link, call)
         return page
       })
@@ -173,7 +163,10 @@ export class QueueOverview {
   /** Pauses or resumes a queue for all workers. */
   async setPaused(queue: string, isPaused: boolean, options?: CallOptions): Promise<void> {
     options = callOptions(options, writeNames)
-    return await this.#using((links) => setPaused(links.to(queue), isPaused, options))
+    await this.#using((links) => {
+      const link = links.to(queue)
+      return link.run({ commands: [{ queue: link.queue, type: 'configure', isPaused }] }, options)
+    })
   }
 
   /** Retries jobs from the dead-letter queue with their attempts reset, and returns their ids. */
@@ -199,11 +192,8 @@ export class QueueOverview {
   }
 
   /** Permanently deletes dead or completed jobs, or cancels unfinished ones. Returns their ids. */
-  purge(queue: string, options: PurgeOptions): Promise<readonly string[]>
-  /** The same call. Programs for 0.5 derive their types from this signature. */
-  purge(queue: string, options: EarlierPurgeOptions): Promise<readonly string[]>
-  async purge(queue: string, given: EarlierPurgeOptions): Promise<readonly string[]> {
-    const options = callOptions(given as PurgeOptions, [...selectionNames, 'state'])
+  async purge(queue: string, given: PurgeOptions): Promise<readonly string[]> {
+    const options = callOptions(given, [...selectionNames, 'state'])
     const { state = 'dead', signal, fence } = options
     checkOneOf('state', state, jobStates)
     return await this.#on(queue, options, async (link) => {
@@ -215,7 +205,7 @@ export class QueueOverview {
       const hasWorkers = async () =>
         (await link.store.range({ ...link.keys.range('members'), countOnly: true }, { signal })).count > 0
       const purged = await changeAll(link, state, change, options, await hasWorkers())
-      if (keeps(link.world, 'purge-records') || (await hasWorkers())) return purged
+      if (await hasWorkers()) return purged
       // No worker trims the records of cancelled jobs, and a purge is to free room. Their dependents must see them first.
       await new JobDependencies(link).resolve(signal)
       await link.trim('cancelled', { keep: queueSettings().results.most }, { signal, fence })
@@ -308,7 +298,7 @@ export class QueueOverview {
       const refused = await catchUp(link, call)
         .then((unmoved) => (unmoved > 0 ? emptyInbox(link, call) : undefined))
         .catch((error: unknown) => {
-          if (!isAlthingError(error, 'permission-denied') && !isAlthingError(error, 'no-space')) throw error
+          if (!isLeftToWorker(error)) throw error
           return error
         })
       return await use(link, call).catch((error: unknown) => {
@@ -317,10 +307,6 @@ export class QueueOverview {
       })
     })
   }
-}
-
-function finderOf({ world }: QueueLink): typeof findJobs {
-  return keeps(world, 'job-order') ? findJobsById : findJobs
 }
 
 const cancelling: Change = (link, job, misses) => {
@@ -439,7 +425,7 @@ async function changeAll(
   const changed = new Set<string>()
   let cursor: string | undefined
   do {
-    const page = await finderOf(link)(
+    const page = await findJobs(
       link,
       { state, key, contains, limit: Math.min(limit - changed.size, 1_000), cursor },
       { signal },
@@ -484,9 +470,6 @@ async function changeJobs(
     const isDone =
       updates.length === 0 || (await link.run(link.stepOf(updates), options)).refused === undefined
     misses = isDone ? 0 : misses + 1
-    // An old worker may have ended the job.
-    if (!isDone && jobs.some((job) => job && isWithOldWorker(job)))
-      await link.upgrades.catchUp(link.queue, { signal, timeoutMs })
     if (!isDone) continue
     for (const update of updates) changed.add(nameOfSegment(update.change.id))
     left.splice(0, jobs.length)

@@ -2,12 +2,12 @@ import { describe, expect, test } from 'vitest'
 import { eventually, failureOf, sleep, withBed } from '../../core/block/test-bed.test-support.ts'
 import { operations } from './queue-operations.ts'
 import { QueueService } from './queue-service.ts'
-import { deskOf, under } from './safe-bed.test-support.ts'
+import { deskOf } from './safe-bed.test-support.ts'
 
 describe('an operator', () => {
-  test.each(['0.4', '0.5'] as const)('replays jobs of %s in any order, and none starts early', (release) =>
+  test('replays jobs in any order, and none starts early', () =>
     withBed(async (app) => {
-      const queues = new QueueService(under(release, app))
+      const queues = new QueueService(app)
       const queue = queues.open('chain')
       const at = new Date(Math.ceil(app.world.clock.wallMs()) + 3_600_000)
       const jobs = [
@@ -26,7 +26,7 @@ describe('an operator', () => {
       expect(dead.toSorted()).toEqual(['a', 'b', 'c', 'late'])
       for (const id of dead.toReversed()) expect(await queue.replayDeadLetter(id)).toBe(true)
       expect([await queue.replayDeadLetter('a'), await queue.dropDeadLetter('z')]).toEqual([false, false])
-      expect((await queues.overview.job('chain', 'a')).addedAtMs === addedAtMs).toBe(release === '0.5')
+      expect((await queues.overview.job('chain', 'a')).addedAtMs).toBe(addedAtMs)
       const ran: string[] = []
       queue.process(({ id }) => sleep(app.world, id === 'a' ? 300 : 0).then(() => ran.push(id)), {
         concurrency: 4,
@@ -38,8 +38,7 @@ describe('an operator', () => {
         notBeforeMs: at.getTime(),
       })
       await queues.close()
-    }),
-  )
+    }))
 
   test('finds a job in any queue by its id, and sees what it waits for', () =>
     withBed(async (app) => {

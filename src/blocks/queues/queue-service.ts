@@ -69,7 +69,7 @@ export class QueueService extends Service {
     })
   }
 
-  /** @deprecated Internal. */
+  /** @internal */
   static worksOf(service: QueueService): QueueWorks {
     const keep = (loop: ClaimLoop): void =>
       void service.#kept(loop).closed.then(() => service.held.delete(loop))
@@ -107,8 +107,8 @@ export class QueueService extends Service {
   open<Payload>(name: string, options: QueueOptions<Payload> = {}): Queue<Payload> {
     this.assertOpen()
     const link = this.#links.to(name)
-    const settings = queueSettings(options, this.world)
-    const retries = jobRetries(this.world, options, settings)
+    const settings = queueSettings(options)
+    const retries = jobRetries(options, settings)
     const parts: QueueParts = {
       link,
       overview: this.overview,

@@ -2,6 +2,7 @@
 import { nameOfSegment } from '../../core/block/names.ts'
 import type { QueueStatus, StoredJob } from '../../core/contracts/job-store.ts'
 import { maxOverruns, neverFits, type Shifts } from '../../core/contracts/shifts.ts'
+import { unclaimed } from './claims/claim.ts'
 import { emptyInbox } from './inbox.ts'
 import { JobDependencies } from './job-dependencies.ts'
 import { death } from './job-end.ts'
@@ -9,7 +10,6 @@ import { noteOf, noteText } from './job-record.ts'
 import { isOfWorkflow } from './queue-keys.ts'
 import type { JobUpdate, QueueLink } from './queue-link.ts'
 import { addDueRepeats } from './repeats.ts'
-import { unclaimed } from './upgrade/job-lender.ts'
 
 /** A job that always starts late in a call must not go round for ever either. */
 const partialOverrun = 1 / 8

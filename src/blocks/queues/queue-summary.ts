@@ -8,7 +8,6 @@ import { openStates } from './job-finder.ts'
 import { headerIn, headerOf, type JobHeader } from './job-record.ts'
 import type { QueueCounts } from './queue-figures.ts'
 import type { QueueLink } from './queue-link.ts'
-import { oldWorkersOf } from './upgrade/old-workers.ts'
 
 /** A queue's job counts and rates. */
 export interface QueueSummary {
@@ -40,11 +39,10 @@ const idle: QueueCounts = { added: 0, completed: 0, failed: 0 }
 export async function summaryOf(link: QueueLink, call: CallOptions): Promise<QueueSummary> {
   const { store, keys, jobs, queue } = link
   await catchUp(link, call)
-  const [{ nowMs, counts, retrying, prioritized, isPaused }, members, inbox, old] = await Promise.all([
-    link.status(call),
+  const { nowMs, counts, retrying, prioritized, isPaused } = await link.status(call)
+  const [members, inbox] = await Promise.all([
     store.range(keys.range('members'), call),
     store.range({ ...keys.range('inbox'), limit: lookMax, skipCount: true }, call),
-    oldWorkersOf(link, call),
   ])
   const queries: JobQuery[] = openStates
     .filter((state) => counts[state] > 0)
@@ -75,10 +73,10 @@ export async function summaryOf(link: QueueLink, call: CallOptions): Promise<Que
     active: counts.active,
     retrying: retrying.waiting + retrying.delayed,
     dead: counts.dead,
-    workers: members.count + old.count,
+    workers: members.count,
     isPaused,
     dueSinceMs: sinceMs <= Math.max(nowMs, link.world.clock.wallMs()) ? sinceMs : undefined,
-    perSecond: oldest === undefined ? old.perSecond : (recordIn<MemberRecord>(oldest).perSecond ?? idle),
+    perSecond: oldest && (recordIn<MemberRecord>(oldest).perSecond ?? idle),
   }
 }
 

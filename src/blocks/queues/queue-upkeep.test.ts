@@ -13,7 +13,7 @@ async function remembered({ store, world }: App): Promise<string[]> {
 test('jobs with ids count towards the most results once their ids are free again', () =>
   withBed(async (app) => {
     await using queues = open(app)
-    const queue = queues.open('mails', { results: { for: '1d', most: 2 } })
+    const queue = queues.open('mails', { keepFor: '1d', results: { max: 2 } })
     queue.process(() => 'sent')
     for (const id of ['a', 'b', 'c']) await (await queue.add(0, { id })).result()
     await sleep(app.world, 590_000)
@@ -23,7 +23,7 @@ test('jobs with ids count towards the most results once their ids are free again
 
 test('a new worker forgets old results, though a newer one has an id that sorts first', () =>
   withBed(async (app) => {
-    const options = { results: { for: '10m' } } as const
+    const options = { keepFor: '10m' } as const
     {
       await using queues = open(app)
       const queue = queues.open('mails', options)

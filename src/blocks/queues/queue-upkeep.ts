@@ -1,4 +1,3 @@
-import { keeps } from '../../core/contracts/compatibility.ts'
 import type { QueueStatus } from '../../core/contracts/job-store.ts'
 import type { Membership } from './claims/membership.ts'
 import { emptyInbox } from './inbox.ts'
@@ -21,9 +20,11 @@ export function startUpkeep(
 ): (status: QueueStatus) => void {
   const dependencies = new JobDependencies(link)
   const emptying = member.chore(() => emptyInbox(link))
+  const migrating = member.chore(() => link.jobs.migrate(link.queue))
   const resolving = member.chore(() => dependencies.resolve(member.signal))
   void member.untilSenior().then(() => {
     void emptying.follow(link.keys.range('inbox'))
+    void migrating.follow(link.keys.range('jobs'))
     void resolving.follow(link.keys.range('after/due'))
   })
   void new Repeats(link, member, repeats).follow()
@@ -43,8 +44,7 @@ export function startUpkeep(
     const mayRemain = await sweepOwners(link, link.keys.range('duplicates')).catch(() => true)
     link.hasDebounced ||= mayRemain
   })
-  const waitMs = keeps(link.world, 'sized-claims') ? 0 : spareTrimMs
-  let trimAtMs = clock.monotonicMs() + waitMs
+  let trimAtMs = clock.monotonicMs() + spareTrimMs
   return ({ counts }) => {
     // The senior workers may all be blocked.
     if (!member.isSenior) emptying.request()
@@ -56,7 +56,7 @@ export function startUpkeep(
       sweepingOwners.request()
     }
     if (member.rank > 0 && clock.monotonicMs() < trimAtMs) return
-    trimAtMs = clock.monotonicMs() + waitMs
+    trimAtMs = clock.monotonicMs() + spareTrimMs
     if (counts.completed > 0) trimming.request()
     if (counts.cancelled > 0) trimmingCancelled.request()
   }

@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { isAbsent, putJson } from '../../core/block/key-operations.ts'
 import {
   type App,
@@ -70,7 +69,7 @@ describe('a queue', () => {
   test('delivers a failed job again after a pause, and keeps it with the dead after three times', async () => {
     await withBed(async (app) => {
       await using queues = open(app)
-      const queue = queues.open<string>('mail', keeps(app.world, 'job-attempts') ? {} : { attempts: 3 })
+      const queue = queues.open<string>('mail', { attempts: 3 })
       const attempts: string[] = []
       queue.process(({ data, attempt }) => {
         attempts.push(`${data}${attempt}`)

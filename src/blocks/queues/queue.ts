@@ -2,11 +2,9 @@ import { type Ending, type EndingHook, ownershipIn, workPorts } from '../../core
 import { awaitingPendingStarts, reachingPendingStarts } from '../../core/block/pending-starts.ts'
 import { valueDialects } from '../../core/contracts/values.ts'
 import { checkLoss } from '../../core/contracts/check-loss.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { writeTxn, fencesOf, fenceCompare } from '../../core/contracts/fenced-txn.ts'
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { replaces, warnOfIgnoredOption } from '../../core/contracts/known-options.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import type { Duration } from '../../core/base/duration.ts'
@@ -42,7 +40,6 @@ import type { QueueLink } from './queue-link.ts'
 import { type QueueOverview, type ReplayOptions, replayNames } from './queue-overview.ts'
 import { checkProducerSettings } from './producer-settings.ts'
 import { type QueueSettingsOptions, settingNames } from './queue-settings.ts'
-import { isOfWorkflow } from './queue-keys.ts'
 import { type ReceivedJob, type ReceiveOptions, Receiver } from './receiver.ts'
 import {
   addOverdue,
@@ -79,11 +76,9 @@ export interface QueueOptions<Payload> extends QueueSettingsOptions {
   readonly type?: MessageType<Payload>
   /**
    * The maximum number of unfinished jobs. Beyond it, `add` waits for `waitTimeout`, then fails with
-   * `overloaded`. Default: no limit, or 10,000 with `compatibility: '0.1'`.
+   * `overloaded`. Default: no limit.
    */
   readonly maxJobs?: number
-  /** @deprecated Use `maxJobs`. */
-  readonly jobsMax?: number
   /** How long `add` waits for room in a full queue before it fails with `overloaded`. Default `'5s'`. */
   readonly waitTimeout?: Duration
 }
@@ -94,8 +89,8 @@ export interface ProcessOptions {
   readonly concurrency?: number
   /**
    * How many extra jobs the worker claims in advance, from 0 to 10,000. This speeds up short jobs. Prefetched
-   * jobs count as active, and each loses an attempt if the worker crashes. Default 0. With
-   * `compatibility: '0.5'`, the worker claims what it can start within about 100 ms.
+   * jobs count as active, and each loses an attempt if the worker crashes. Default: as many
+   * as the worker can start within about 100 ms, or 0 if the queue has limits or only one attempt.
    */
   readonly prefetch?: number
   /**
@@ -170,7 +165,7 @@ export interface QueueParts {
   work<Payload>(handler: JobHandler<Payload>, options: WorkerOptions<Payload>): JobWorker<Payload>
 }
 
-const queueOptionNames = [...settingNames, 'keepFor', 'schema', 'type', 'maxJobs', 'jobsMax', 'waitTimeout']
+const queueOptionNames = [...settingNames, 'keepFor', 'schema', 'type', 'maxJobs', 'waitTimeout']
 const repeatOptionNames = ['cron', 'timeZone', 'every', 'missed', 'maxMissed', 'standalone']
 const maxHoldMs = 30 * 86_400_000
 const lookMs = 50
@@ -190,7 +185,7 @@ export class Queue<Payload = unknown, Result = unknown> {
   #declared: Promise<void> | undefined
   #isDeclared = false
   #role: 'producer' | 'worker' | undefined
-  readonly #jobsMax: number | undefined
+  readonly #maxJobs: number | undefined
   readonly #waitTimeoutMs: number
   readonly #intake: JobIntake
   readonly #results: JobResults
@@ -200,18 +195,13 @@ export class Queue<Payload = unknown, Result = unknown> {
   #receiver: Receiver<Payload> | undefined
   #room = { places: 0, untilMs: 0 }
 
-  constructor(parts: QueueParts, given: QueueOptions<Payload>) {
-    const options = resolveAliases(given, { maxJobs: 'jobsMax' })
+  constructor(parts: QueueParts, options: QueueOptions<Payload>) {
     this.#world = parts.link.world
     checkOptionNames(options, queueOptionNames)
-    const { jobsMax = keeps(parts.link.world, 'jobs-max') ? 10_000 : undefined, waitTimeout } = withDefaults(
-      { waitTimeout: '5s' },
-      options,
-    )
+    const { maxJobs, waitTimeout } = withDefaults({ waitTimeout: '5s' }, options)
     this.#parts = parts
     this.#options = options
-    const field = given.jobsMax === undefined ? 'maxJobs' : 'jobsMax'
-    this.#jobsMax = jobsMax === undefined ? undefined : wholeNumber(field, jobsMax, 1, 100_000_000)
+    this.#maxJobs = maxJobs === undefined ? undefined : wholeNumber('maxJobs', maxJobs, 1, 100_000_000)
     this.#waitTimeoutMs = durationArgument('waitTimeout', waitTimeout)
     this.#intake = JobIntake.of(parts.link)
     this.#results = new JobResults(parts.link)
@@ -307,7 +297,7 @@ export class Queue<Payload = unknown, Result = unknown> {
     call: WriteOptions & InTransaction,
   ): Promise<ReadonlySet<string>> {
     const { link } = this.#parts
-    const ids = jobs.filter((job) => replacesCancelled(link, job)).map(({ id = '' }) => keySegment('id', id))
+    const ids = jobs.filter((job) => replacesCancelled(job)).map(({ id = '' }) => keySegment('id', id))
     if (call.transaction === undefined) return await freeCancelledIds(link, ids, call)
     const briefly = { ...call, timeoutMs: secondConnectionMs }
     return await freeCancelledIds(link, ids, briefly).catch(ifError('timeout', new Set<string>()))
@@ -336,7 +326,7 @@ export class Queue<Payload = unknown, Result = unknown> {
     const { keys, store, world } = this.#parts.link
     const atMs = world.clock.wallMs()
     const id = options.id === undefined ? this.#parts.newId() : keySegment('id', options.id)
-    const said = Object.assign(headerFrom({ ...options, ...typed }, atMs, world), ownershipIn(world, options))
+    const said = Object.assign(headerFrom({ ...options, ...typed }, atMs), ownershipIn(world, options))
     for (const job of options.after ?? []) {
       // Its id is unknown here, so it would count as done.
       const { queue = this.name } = job as Partial<AddedJob>
@@ -361,7 +351,7 @@ export class Queue<Payload = unknown, Result = unknown> {
    */
   async debounce(id: string, data: Payload, options: DebounceOptions): Promise<AddedJob<Result>> {
     this.#assertOpen()
-    const { job, ...rule } = debounceRule(this.#world, id, options)
+    const { job, ...rule } = debounceRule(id, options)
     const addition = this.#prepared(await this.#encoded(data), job)
     const makeRoom = () => this.#takePlaces(1, job.signal)
     const added = await debounceJob(this.#parts.link, { ...rule, job: addition.job, makeRoom })
@@ -371,8 +361,7 @@ export class Queue<Payload = unknown, Result = unknown> {
 
   /**
    * Adds a job on a cron schedule or at a fixed interval. It replaces any schedule with this id. Each
-   * occurrence is a separate job with the id `<id>@<time>`. With `compatibility: '0.7'`, call it at every start,
-   * or else set `standalone`.
+   * occurrence is a separate job with the id `<id>@<time>`. Call it at every start, or else set `standalone`.
    *
    * @example
    * ```ts
@@ -383,14 +372,13 @@ export class Queue<Payload = unknown, Result = unknown> {
     this.#assertOpen()
     checkOptionNames(options, [...repeatOptionNames, ...jobOptionNames])
     const { standalone = false } = options
-    if (typeof standalone !== 'boolean' && standalone !== undefined)
-      throw invalidArgument('standalone', standalone, 'true or false')
+    if (typeof standalone !== 'boolean') throw invalidArgument('standalone', standalone, 'true or false')
     warnOfIgnoredOption('queue.repeat', options, 'id')
     const { keys, store, world } = this.#parts.link
     const { text, typed } = await this.#encoded(data)
     // Each begins a trace of its own: that of this call would never end.
     const header = {
-      ...headerFrom({ ...options, ...typed }, world.clock.wallMs(), world),
+      ...headerFrom({ ...options, ...typed }, world.clock.wallMs()),
       ...ownershipIn(world, options),
       traceparent: options.traceparent,
     }
@@ -399,25 +387,15 @@ export class Queue<Payload = unknown, Result = unknown> {
     const code = { declarer: () => this.#parts.declarer(), nowMs: () => world.clock.wallMs() }
     // A declaration lasts as long as its process's lease, and a serverless process holds none.
     const isData = standalone || options.fence !== undefined || world.isServerless === true
-    const isCode = !isData && !keeps(world, 'declared-schedules')
     const key = keys.of('repeats', keySegment('id', id))
-    // Release 0.5 ignored these names here. It had no schedules of workflows.
-    const read = (name: 'missed' | 'maxMissed'): unknown =>
-      isOfWorkflow(keys.name) ? options[name] : options[name]
-    const { cron, timeZone, every } = options
-    const schedule: RepeatOption = {
-      cron,
-      timeZone,
-      every,
-      missed: read('missed'),
-      maxMissed: read('maxMissed'),
-    }
+    const { cron, timeZone, every, missed, maxMissed } = options
+    const schedule: RepeatOption = { cron, timeZone, every, missed, maxMissed }
     if (missedRule(schedule).missed === 'run-all') {
       repeatTimes(schedule)
       await addOverdue(this.#parts.link, key, { signal: options.signal, timeoutMs: options.timeoutMs })
     }
-    await setRepeat(store, key, schedule, header, text, options, isCode ? code : undefined)
-    if (!isCode) this.#parts.withdraw(id)
+    await setRepeat(store, key, schedule, header, text, options, isData ? undefined : code)
+    if (isData) this.#parts.withdraw(id)
     if (world.shifts === undefined) return
     const nowMs = world.clock.wallMs()
     world.shifts.due(timesOf(repeatTimes(schedule)).next(nowMs) - nowMs, keys.name)
@@ -428,7 +406,6 @@ export class Queue<Payload = unknown, Result = unknown> {
   async stopRepeating(id: string, options?: WriteOptions): Promise<boolean> {
     options = callOptions(options, writeNames)
     this.#assertOpen()
-    warnOfIgnoredOption('queue.stopRepeating', options)
     const { keys, store } = this.#parts.link
     const key = keys.of('repeats', keySegment('id', id))
     const reply = await writeTxn(store, { compare: [isPresent(key)], then: [deleteKey(key)] }, options)
@@ -465,7 +442,7 @@ export class Queue<Payload = unknown, Result = unknown> {
     return this.#work(inHandlerContext(this.#world, handler), {
       concurrency: wholeNumber('concurrency', concurrency, 1, 10_000),
       prefetch: wholeNumber('prefetch', prefetch, 0, 10_000),
-      sizesClaims: options.prefetch === undefined && !keeps(this.#world, 'sized-claims'),
+      sizesClaims: options.prefetch === undefined,
       timeoutMs: timeout === undefined ? undefined : durationArgument('timeout', timeout),
       replace: replaces(options),
     })
@@ -543,7 +520,6 @@ export class Queue<Payload = unknown, Result = unknown> {
   async cancel(id: string, options: WriteOptions = {}): Promise<boolean> {
     options = callOptions(options, writeNames)
     this.#assertOpen()
-    warnOfIgnoredOption('queue.cancel', options)
     const work = { kind: 'job', name: this.name, id, handle: this } as const
     return await reachingPendingStarts(this.#parts.link, work, options, () =>
       this.#overview.cancel(this.name, id, options).catch(ifError('not-found', false)),
@@ -622,7 +598,6 @@ export class Queue<Payload = unknown, Result = unknown> {
   async pause(options?: WriteOptions): Promise<void> {
     options = callOptions(options, writeNames)
     this.#assertOpen()
-    warnOfIgnoredOption('queue.pause', options)
     await this.#overview.setPaused(this.name, true, options)
   }
 
@@ -630,7 +605,6 @@ export class Queue<Payload = unknown, Result = unknown> {
   async resume(options?: WriteOptions): Promise<void> {
     options = callOptions(options, writeNames)
     this.#assertOpen()
-    warnOfIgnoredOption('queue.resume', options)
     await this.#overview.setPaused(this.name, false, options)
   }
 
@@ -654,7 +628,6 @@ export class Queue<Payload = unknown, Result = unknown> {
   async replay(options: ReplayOptions = {}): Promise<readonly string[]> {
     options = callOptions(options, replayNames)
     this.#assertOpen()
-    warnOfIgnoredOption('queue.replay', options)
     return await this.#overview.replay(this.name, options)
   }
 
@@ -703,8 +676,8 @@ export class Queue<Payload = unknown, Result = unknown> {
   }
 
   /**
-   * Rejects pending calls of {@link receive}, {@link result} and {@link drained} with `closed`. With
-   * `compatibility: '0.5'`, it also closes the workers that this handle started. You can still add jobs.
+   * Rejects pending calls of {@link receive}, {@link result} and {@link drained} with `closed`. It also closes
+   * the workers that this handle started. You can still add jobs.
    */
   async close(): Promise<void> {
     this.#waits.abort(refusal('closed', `queue ${this.name} was closed`))
@@ -712,8 +685,7 @@ export class Queue<Payload = unknown, Result = unknown> {
     const receiver = this.#receiver
     this.#receiver = undefined
     await receiver?.close()
-    if (!keeps(this.#world, 'close-waits'))
-      await Promise.all([...this.#workers].map((worker) => worker.close()))
+    await Promise.all([...this.#workers].map((worker) => worker.close()))
   }
 
   /** Calls `close()` at the end of an `await using` block. */
@@ -768,13 +740,13 @@ export class Queue<Payload = unknown, Result = unknown> {
         throw error
       })
     }
-    const { data, ...typed } = await type.encode(payload, this.#world)
+    const { data, ...typed } = await type.encode(payload)
     return { text: dataText(data, 'data', valueDialects.internal), typed }
   }
 
   /** Waits while the queue is full. */
   async #takePlaces(count: number, signal: AbortSignal | undefined): Promise<void> {
-    if (this.#jobsMax === undefined) return this.#assertOpen()
+    if (this.#maxJobs === undefined) return this.#assertOpen()
     const { world } = this.#parts.link
     const endMs = world.clock.monotonicMs() + this.#waitTimeoutMs
     for (;;) {
@@ -785,7 +757,7 @@ export class Queue<Payload = unknown, Result = unknown> {
         return
       }
       const jobs = await this.#intake.length({ signal })
-      const free = this.#jobsMax - jobs
+      const free = this.#maxJobs - jobs
       if (free >= count) {
         this.#room = {
           places: Math.max(count, Math.floor(free * freeShare)) - count,
@@ -796,7 +768,7 @@ export class Queue<Payload = unknown, Result = unknown> {
       if (nowMs >= endMs)
         throw refusal(
           'overloaded',
-          `queue ${this.name} is full: ${jobs} jobs, and ${this.#jobsMax} are allowed`,
+          `queue ${this.name} is full: ${jobs} jobs, and ${this.#maxJobs} are allowed`,
         )
       await pause(world, lookMs, signal, true)
       if (signal?.aborted === true) throw abortedError(signal)

@@ -10,7 +10,6 @@ import { pause } from '../../core/contracts/waiting.ts'
 import type { Timer } from '../../core/contracts/world.ts'
 import { textHash } from '../../core/base/text-hash.ts'
 import { exactJson } from '../../core/base/exact-json.ts'
-import type { Lenient } from '../../core/base/lenient.ts'
 import { commandLine, logStuck, type StuckWork } from '../../core/block/stuck-work.ts'
 import { type CronTimes, cronTimes, intervalTimes, timesText } from '../cron/cron-times.ts'
 import type { MissedPolicy } from '../cron/cron-types.ts'
@@ -45,16 +44,16 @@ export interface RepeatOption {
   readonly every?: Duration
   /**
    * How to handle occurrences that are over a minute late, because no worker was running: `'skip'` them,
-   * `'run-once'` for the newest, or `'run-all'`, oldest first. It needs `compatibility: '0.5'` or later. Default `'run-once'`.
+   * `'run-once'` for the newest, or `'run-all'`, oldest first. Default `'run-once'`.
    */
-  readonly missed?: Lenient<MissedPolicy>
+  readonly missed?: MissedPolicy
   /** The maximum number of missed occurrences that `'run-all'` catches up on, from 1 to 500. Default 100. */
-  readonly maxMissed?: Lenient<number>
+  readonly maxMissed?: number
   /**
    * The schedule is data rather than code, such as one that a user or a script has set up. No process then needs to
-   * declare it, and none restores its earlier times. A `fence` implies it, as do settings before `'0.6'`. Default false.
+   * declare it, and none restores its earlier times. A `fence` implies it. Default false.
    */
-  readonly standalone?: Lenient<boolean>
+  readonly standalone?: boolean
 }
 
 /** A schedule created with `queue.repeat`. */

@@ -1,4 +1,4 @@
-import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { type App, eventually, failureOf, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { retryAfter, reject } from '../../core/retries/retry-errors.ts'
 import { ComputeService } from '../compute/compute-service.ts'
@@ -6,7 +6,7 @@ import { operations as cronOperations } from '../cron/cron-operations.ts'
 import { CronService } from '../cron/cron.ts'
 import { Policy } from '../resilience/policy.ts'
 import { QueueService } from './queue-service.ts'
-import { deskOf, under } from './safe-bed.test-support.ts'
+import { deskOf } from './safe-bed.test-support.ts'
 import { ConfigService } from '../config/config.ts'
 import { ResilienceService } from '../resilience/resilience-service.ts'
 import { changeRate } from './queue-rates.ts'
@@ -23,10 +23,10 @@ async function refusedCall({ world }: App): Promise<() => Promise<string>> {
 
 describe.each(['0.4', '0.5'] as const)('with compatibility %s', (release) => {
   const isSafe = release === '0.5'
-  const run = (body: (app: App) => Promise<void>) => simulate((app) => body(under(release, app)))
+  const run = (body: (app: App) => Promise<void>) => simulate((app) => body(app))
 
-  test('a job keeps the attempts of its first worker, and its own option wins', () =>
-    run(async (app) => {
+  test('a job has ten attempts across workers, and its own option wins', () =>
+    simulate(async (app) => {
       const hints: unknown[] = []
       const logger = {
         log: (_: string, __: string, fields?: object) =>
@@ -38,23 +38,23 @@ describe.each(['0.4', '0.5'] as const)('with compatibility %s', (release) => {
       const first = await queue.addMany([{ data: 1 }, { data: 2, attempts: 2 }])
       for (const _ of first) await (await queue.receive())?.nack('down')
       await queue.close()
-      const other = new QueueService(under(isSafe ? '0.4' : '0.5', app))
+      const other = new QueueService(app)
       other.open('mail', { backoff: { max: '1s' } }).process(down)
       await queue.drained()
-      expect((await queue.deadLetters()).map(({ attempts }) => attempts)).toEqual([2, isSafe ? 10 : 3])
-      expect(hints).toHaveLength(Number(isSafe))
+      expect((await queue.deadLetters()).map(({ attempts }) => attempts)).toEqual([2, 10])
+      expect(hints).toHaveLength(1)
     }))
 
-  test("only a safe job outlasts a minute's outage", () =>
-    run(async (app) => {
+  test("a job outlasts a minute's outage", () =>
+    simulate(async (app) => {
       const queue = new QueueService(app).open('mail')
       const upAtMs = app.world.clock.wallMs() + 60_000
       queue.process(() => app.world.clock.wallMs() > upAtMs || down())
-      expect(await (await queue.add(1)).result().catch(() => false)).toBe(isSafe)
+      expect(await (await queue.add(1)).result().catch(() => false)).toBe(true)
     }))
 
-  test('only a safe job waits for a breaker, keeping its attempts and the order of its key', () =>
-    run(async (app) => {
+  test('a job waits for a breaker, keeping its attempts and the order of its key', () =>
+    simulate(async (app) => {
       const call = await refusedCall(app)
       const queues = new QueueService(app)
       const queue = queues.open<string>('pay', { attempts: 2, perKey: { concurrency: 1 } })
@@ -70,15 +70,16 @@ describe.each(['0.4', '0.5'] as const)('with compatibility %s', (release) => {
       })
       await sleep(app.world, 5_000)
       expect(await queues.overview.job('pay', 'first')).toMatchObject({
-        ...(isSafe ? { state: 'retrying', attempts: 0 } : { state: 'dead', attempts: 2 }),
+        state: 'retrying',
+        attempts: 0,
         failure: { message: expect.stringContaining('circuit breaker') },
       })
       await queue.drained()
-      expect(done).toEqual(isSafe ? ['first 1', 'free 1'] : ['free 1'])
+      expect(done).toEqual(['first 1', 'free 1'])
     }))
 
-  test("only a safe worker's close waits, and that of the service never does", () =>
-    run(async (app) => {
+  test("a worker's close waits, and that of the service never does", () =>
+    simulate(async (app) => {
       const queues = new QueueService(app)
       const [slow, hung] = [queues.open('slow'), queues.open('hung')]
       const worker = slow.process(() => sleep(app.world, 3_000))
@@ -86,17 +87,15 @@ describe.each(['0.4', '0.5'] as const)('with compatibility %s', (release) => {
       const [{ id }] = await Promise.all([slow.add(1), hung.add(1)])
       await sleep(app.world, 1_000)
       await worker.close()
-      expect((await queues.overview.job('slow', id)).state).toBe(isSafe ? 'completed' : 'retrying')
+      expect((await queues.overview.job('slow', id)).state).toBe('completed')
       await queues.close()
     }))
 
-  test('only a safe queue refuses lost values and unknown options', () =>
-    run(async (app) => {
+  test('a queue refuses lost values and unknown options', () =>
+    simulate(async (app) => {
       const queue = new QueueService(app).open('mail')
-      const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-      onTestFinished(() => warn.mockRestore())
       const calls = [
-        () => queue.add(new Map([[1, 2]])),
+        () => queue.add({ amount: Number.NaN }),
         () => queue.add(1, { backoff: { frist: 1 } as never }),
         () => queue.cancel('x', { transaction: {} } as never),
       ]
@@ -106,11 +105,11 @@ describe.each(['0.4', '0.5'] as const)('with compatibility %s', (release) => {
             () => 'done',
             ({ code }) => code,
           ),
-        ).toBe(isSafe ? 'invalid-argument' : 'done')
+        ).toBe('invalid-argument')
     }))
 
-  test('only a safe policy passes reject and retryAfter on', () =>
-    run(async (app) => {
+  test('a policy passes reject and retryAfter on', () =>
+    simulate(async (app) => {
       const resilience = new ResilienceService(app)
       const seen: string[] = []
       for (const error of [reject('bad'), retryAfter('1m', 'busy'), new Error('down')]) {
@@ -120,43 +119,43 @@ describe.each(['0.4', '0.5'] as const)('with compatibility %s', (release) => {
         await call()
         seen.push(`${policy.view.retries} ${policy.view.state}`)
       }
-      expect(seen).toEqual(isSafe ? ['0 closed', '0 open', '1 open'] : ['1 open', '1 open', '1 open'])
+      expect(seen).toEqual(['0 closed', '0 open', '1 open'])
     }))
 
-  test("a task follows its submitter's setting", () =>
-    run(async (app) => {
+  test('a task waits for a breaker, obeys retryAfter and keeps its dates', () =>
+    simulate(async (app) => {
       const nowMs = () => app.world.clock.wallMs()
       const tasks = {
         pay: await refusedCall(app),
         later: (atMs: number) => nowMs() >= atMs || Promise.reject(retryAfter('20s')),
         echo: (at: unknown) => [at instanceof Date, new Date(1)],
       }
-      await new ComputeService(under(isSafe ? '0.4' : '0.5', app)).work({ tasks })
+      await new ComputeService(app).work({ tasks })
       const compute = new ComputeService(app)
       const runs = [
         compute.run('pay'),
         compute.run('later', nowMs() + 15_000),
         compute.run('echo', new Date(0)),
       ]
-      expect(await Promise.all(runs.map((each) => each.catch(() => 'failed')))).toEqual(
-        isSafe
-          ? ['paid', true, [true, new Date(1)]]
-          : ['failed', 'failed', [false, new Date(1).toISOString()]],
-      )
+      expect(await Promise.all(runs.map((each) => each.catch(() => 'failed')))).toEqual([
+        'paid',
+        true,
+        [true, new Date(1)],
+      ])
     }))
 
-  test('only a safe cron run waits for a breaker, and is retried under maxAttempts', () =>
-    run(async (app) => {
+  test('a cron run waits for a breaker, and is retried with attempts', () =>
+    simulate(async (app) => {
       const cron = new CronService(app)
       await cron.schedule({ name: 'pay', schedule: '@yearly', attempts: 2, run: await refusedCall(app) })
-      await cron.schedule({ name: 'fail', schedule: '@yearly', maxAttempts: 3, run: down })
+      await cron.schedule({ name: 'fail', schedule: '@yearly', attempts: 3, run: down })
       await Promise.all([cron.runNow('pay'), cron.runNow('fail')])
       await sleep(app.world, 40_000)
-      expect((await cron.history('pay'))[0]?.outcome).toBe(isSafe ? 'succeeded' : 'failed')
-      expect(await cron.history('fail')).toHaveLength(isSafe ? 3 : 1)
-      expect((await cron.list())[1]?.definition.delivery).toBe(isSafe ? 'at-least-once' : 'at-most-once')
+      expect((await cron.history('pay'))[0]?.outcome).toBe('succeeded')
+      expect(await cron.history('fail')).toHaveLength(3)
+      expect((await cron.list())[1]?.definition.delivery).toBe('at-least-once')
       expect(await cronOperations.remove.run(deskOf(app), { name: 'fial' }, {}).catch(String)).toEqual(
-        isSafe ? expect.stringContaining('did you mean "fail"') : { name: 'fial', removed: false },
+        expect.stringContaining('did you mean "fail"'),
       )
     }))
 })
@@ -184,7 +183,7 @@ test('a failed cron run is replayed with its id and time, and only until it succ
 
 test('a job and a rate as 0.5.0 stored them keep their meaning', () =>
   simulate(async (app) => {
-    const queues = new QueueService(under('0.4', app))
+    const queues = new QueueService(app)
     const link = QueueService.worksOf(queues).links.to('pay')
     const note =
       '{"failure":{"reason":"failed","message":"open"},"isPatient":true,"refusedSinceMs":1,"uncounted":1}'
@@ -227,7 +226,7 @@ test('a replayed job, a changed rate and a reset as 0.5.0 stored them keep their
     await changeRate(link, 'key', { max: 0 }, {})
     expect((await link.status()).limits.perKey?.rate?.max).toBe(2)
     expect(await queue.receive({ timeout: '2s' })).toBeUndefined()
-    const limit = new ResilienceService(under('0.5', app)).limit('logins', { calls: 1, every: '24h' })
+    const limit = new ResilienceService(app).limit('logins', { calls: 1, every: '24h' })
     limit.tryTake('ada')
     await new ConfigService(app).set(
       'resilience',
@@ -244,7 +243,7 @@ test('refused tasks and cron runs as 0.5.0 stored them keep their meaning', () =
       await app.store.txn({ then: kvs.map((kv) => putJson(key, { ...recordIn<object>(kv), ...fields })) })
     }
     const call = await refusedCall(app)
-    const [compute, cron] = [new ComputeService(under('0.4', app)), new CronService(under('0.4', app))]
+    const [compute, cron] = [new ComputeService(app), new CronService(app)]
     const last = { reason: 'failed', message: 'open' }
     for (const [id, refusedSinceMs] of [
       ['fresh', app.world.clock.wallMs()],
@@ -269,8 +268,7 @@ test('refused tasks and cron runs as 0.5.0 stored them keep their meaning', () =
 
 test('a timeout ends the wait for a result, and not the work', () =>
   simulate(async (app) => {
-    const safe = under('0.5', app)
-    const [queue, compute] = [new QueueService(safe).open('mail'), new ComputeService(safe)]
+    const [queue, compute] = [new QueueService(app).open('mail'), new ComputeService(app)]
     const started = [await queue.add(1), await compute.submit('send')]
     for (const each of started)
       expect(await failureOf(each.result({ timeout: '1s' }))).toMatchObject({ code: 'timeout' })

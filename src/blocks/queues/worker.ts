@@ -1,9 +1,7 @@
 import { nameOfSegment } from '../../core/block/names.ts'
 import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { withinScope } from '../../core/block/call-scope.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
-import { staleToken } from '../../core/contracts/fenced-txn.ts'
 import type { QueueStatus, StoredJob } from '../../core/contracts/job-store.ts'
 import { isAbortOf, logUserError } from '../../core/contracts/log-user-error.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
@@ -14,7 +12,7 @@ import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { type HandledMessage, handleTraced } from '../../core/messages/traced-handler.ts'
 import type { MessageType } from '../../core/messages/types/message-type.ts'
 import { validateMutation } from '../../core/model/validate.ts'
-import type { Claim } from './claims/claim.ts'
+import { type Claim, unclaimed } from './claims/claim.ts'
 import { ClaimLoop } from './claims/claim-loop.ts'
 import { mayHaveStarted, recordedStart, recorderSuffix } from './claims/last-attempt.ts'
 import { afterCrash, crashVerdict, isSuspect, runAlone } from './crashing-jobs.ts'
@@ -25,18 +23,16 @@ import { JobWaits } from './job-waits.ts'
 import { sendNotice } from './endings.ts'
 import type { JobBatches } from './job-batches.ts'
 import { JobDependencies } from './job-dependencies.ts'
-import { cancellation, completion, death, failure, resultText } from './job-end.ts'
+import { completion, death, failure, resultText } from './job-end.ts'
 import { retryAfter, wishOf } from '../../core/retries/retry-errors.ts'
 import { ownedJob } from './job-endings.ts'
 import { expired, failureFrom } from './job-errors.ts'
 import { failAndAwait, failAndHold, type Overrun, postponeIfHeld } from './job-postponement.ts'
-import { noteOf } from './job-record.ts'
+import { attemptsOf, noteOf } from './job-record.ts'
 import { jobScope } from './job-scope.ts'
 import { type JobUpdate, type QueueLink, withWrites } from './queue-link.ts'
 import { hasLimits, type QueueSettings, queueSettings } from './queue-settings.ts'
 import { startUpkeep } from './queue-upkeep.ts'
-import { unclaimed } from './upgrade/job-lender.ts'
-import { WorkerInterop } from './upgrade/worker-interop.ts'
 import { RefusalLog, refusalIn, refusalWait } from '../../core/retries/refusal-wait.ts'
 import { firstFailureHint } from '../../core/retries/retry-policy.ts'
 import type { JobRetries } from './job-retries.ts'
@@ -81,7 +77,7 @@ export interface WorkerOptions<Payload> {
   readonly type: MessageType<Payload> | undefined
 }
 
-const vetoRetryMs = 500
+const startRetryMs = 500
 /** A serverless worker has a new name in each call. */
 const maxNames = 1_000
 const newerAfterMs = 10_000
@@ -107,8 +103,6 @@ export class JobWorker<Payload = unknown> {
   readonly #handler: JobHandler<Payload>
   readonly #options: WorkerOptions<Payload>
   readonly #loop: ClaimLoop
-  readonly #interop: WorkerInterop
-  readonly #closed: Promise<void>
   #upkeep: ((status: QueueStatus) => void) | undefined
   readonly #overruns = new WeakMap<Claim, Overrun>()
   readonly #repeats: SeenRepeats = new Map()
@@ -130,21 +124,18 @@ export class JobWorker<Payload = unknown> {
     this.#handler = handler
     this.#options = options
     this.#slots = options.concurrency
-    this.#interop = new WorkerInterop(parts)
     const sizesClaims = options.sizesClaims === true && settings.attempts > 1 && !hasLimits(settings)
-    this.#recordsLastStarts = sizesClaims || (options.prefetch > 0 && !keeps(link.world, 'sized-claims'))
+    this.#recordsLastStarts = sizesClaims || options.prefetch > 0
     const isWatched = !isOfWorkflow(link.keys.name)
-    const isolates = isWatched && !keeps(link.world, 'job-crashes')
     this.#loop = new ClaimLoop({
       ...parts,
       sizesClaims,
       nameSuffix: this.#recordsLastStarts ? recorderSuffix : '',
       ownSettings: JSON.stringify(settings) === JSON.stringify(queueSettings()) ? undefined : settings,
-      lendsJobs: !link.excludesOldWorkers,
       concurrency: options.concurrency,
       prefetch: options.prefetch,
       work: (claim) =>
-        isolates && isSuspect(claim.job)
+        isWatched && isSuspect(claim.job)
           ? runAlone(this.#loop, claim, () => this.#work(claim))
           : this.#work(claim),
       recover: (job) => this.#recovery(job),
@@ -159,24 +150,21 @@ export class JobWorker<Payload = unknown> {
         return this.#join(status)
       },
       onServe: (member) => {
-        this.#interop.serve(member.signal)
-        if (isWatched && options.timeoutMs === undefined && !keeps(link.world, 'silent-jobs'))
+        if (isWatched && options.timeoutMs === undefined)
           this.#silent = new SilentJobs(link, parts.program, member.signal)
         this.#upkeep = startUpkeep(link, member, settings, this.#repeats)
       },
       onLook: (status) => {
         this.#upkeep?.(status)
-        this.#interop.look(status)
         this.#silent?.look(this.#loop.running, (claim) => this.#waits?.slots.isWaiting(claim) === true)
       },
     })
     options.batches?.control((slots) => this.#setSlots(slots))
-    this.#closed = this.#loop.closed.then(() => this.#interop.leave())
   }
 
   /** Resolves once the worker has closed. */
   get closed(): Promise<void> {
-    return this.#closed
+    return this.#loop.closed
   }
 
   /** The number of jobs that this worker is running. */
@@ -237,17 +225,12 @@ export class JobWorker<Payload = unknown> {
     const load = () => ({ concurrency: this.#slots, running: this.#loop.active })
     this.#waits ??= new JobWaits(this.#link.world.clock, load, () => this.#setSlots(this.#slots))
     if (this.#isDraining) this.#waits.slots.drain()
-    const { isPatient, attempts } = this.#retries(claim.job)
-    return this.#waits.of(claim, delivery, isPatient && attempts > 1)
+    return this.#waits.of(claim, delivery, this.#retries(claim.job).attempts > 1)
   }
 
-  /**
-   * Stops the worker. With `compatibility: '0.5'` it waits for the running jobs, so do not await it in a
-   * handler. Otherwise their signals fire at once, and they go to other workers. Idempotent.
-   */
+  /** Stops the worker, and waits for its running jobs. So do not await it in a handler. Idempotent. */
   close(): Promise<void> {
     const { world, keys } = this.#link
-    if (keeps(world, 'close-waits')) return this[interrupt]()
     return warningIfSlow(world, { queue: keys.name }, this.drain())
   }
 
@@ -255,7 +238,7 @@ export class JobWorker<Payload = unknown> {
   [interrupt](): Promise<void> {
     return keepingAlive(
       this.#link.world,
-      this.#loop.close().then(() => this.#closed),
+      this.#loop.close().then(() => this.closed),
     )
   }
 
@@ -264,24 +247,13 @@ export class JobWorker<Payload = unknown> {
     return this.drain()
   }
 
-  /** @deprecated Does nothing. */
-  expect(_id: string): void {}
-
-  /** @deprecated Does nothing. */
-  expectNot(_id: string, _worker: string): void {}
-
-  /** @deprecated Does nothing. */
-  begin(_id: string, _worker: string, _token: number, _record: Uint8Array): void {}
-
   async #join({ meta, limits, counts }: QueueStatus): Promise<void> {
     const link = this.#link
     const { concurrency, rate, perKey } = this.#settings
     const change = configuration({ concurrency, rate, perKey }, meta)
     // The command also creates the queue.
     const isNeeded = counts.waiting === 0 || hasLimits(limits) || hasLimits(change.limits)
-    if (isNeeded || keeps(link.world, 'sized-claims'))
-      await link.run({ commands: [{ queue: link.queue, type: 'configure', ...change }] })
-    await this.#interop.join()
+    if (isNeeded) await link.run({ commands: [{ queue: link.queue, type: 'configure', ...change }] })
   }
 
   #recovery(lost: StoredJob): JobUpdate {
@@ -303,14 +275,14 @@ export class JobWorker<Payload = unknown> {
     // A full store must still be drained.
     const mayStart = await claim.change(recordedStart).catch(isStoreFull)
     if (mayStart && !claim.lost.signal.aborted) return true
-    if (!mayStart) await pause(this.#link.world, vetoRetryMs, this.#loop.closing)
+    if (!mayStart) await pause(this.#link.world, startRetryMs, this.#loop.closing)
     await claim.end((job) => ({ change: unclaimed(job) }))
     return false
   }
 
   async #work(claim: Claim): Promise<void> {
     const link = this.#link
-    if (this.#interop.mayVeto(claim) && (await this.#isVetoed(claim))) return
+    if (this.#hasLostLastAttempt(claim.job)) return await this.#bury(claim)
     if (link.holds.mayApply(claim.job) && (await postponeIfHeld(link, claim, this.#settings))) return
     let delivery: ActiveDelivery<Payload>
     try {
@@ -356,15 +328,19 @@ export class JobWorker<Payload = unknown> {
     }
   }
 
-  async #isVetoed(claim: Claim): Promise<boolean> {
-    const checked = claim.job
-    const putBack = { change: unclaimed(checked) }
-    const veto = await this.#interop
-      .veto(checked)
-      .catch(() => pause(this.#link.world, vetoRetryMs, this.#loop.closing).then(() => putBack))
-    if (veto === undefined && !claim.lost.signal.aborted) return false
-    await claim.end(async (job) => (job === checked ? veto : await this.#interop.veto(job)) ?? putBack)
-    return true
+  /** A migration cannot know the queue's `attempts`, so it requeues every job whose worker is gone. */
+  #hasLostLastAttempt(job: StoredJob): boolean {
+    if (job.attempts === 1 || !job.note.includes(workerLost.reason)) return false
+    const { failure: last, isPatient } = noteOf(job)
+    const isUndecided = last?.reason === workerLost.reason && isPatient !== true
+    return isUndecided && attemptsOf(job) > this.#retries(job).attempts
+  }
+
+  async #bury(claim: Claim): Promise<void> {
+    await claim.end((job) => {
+      const lost = noteOf(job).failure ?? workerLost
+      return this.#logged(death(this.#link, { ...job, attempts: job.attempts - 1 }, lost), lost)
+    })
   }
 
   /** Resolves with why the store refused the writes of `atEnd`, if it did: then the attempt has failed. */
@@ -384,10 +360,6 @@ export class JobWorker<Payload = unknown> {
         )
       )
         return undefined
-      if (await this.#interop.isCancelled(claim.job)) {
-        await claim.end((job) => cancellation(link, job))
-        return staleToken(claim.job.fence)
-      }
       refused = refusal('conflict', 'a condition of the writes passed to atEnd did not hold')
     } catch (error) {
       if (!isAlthingError(error) || !mistakes.has(error.code) || isStoreFull(error)) throw error
@@ -452,11 +424,11 @@ export class JobWorker<Payload = unknown> {
     const failed = failureFrom(error, claim.job.worker, world)
     const policy = this.#retries(claim.job)
     const refused = { maxAttempts: policy.attempts, refusedSinceMs: noteOf(claim.job).refusedSinceMs }
-    const wait = policy.isPatient ? refusalWait(world, refusalIn(error), refused) : undefined
+    const wait = refusalWait(world, refusalIn(error), refused)
     const decide = (job: StoredJob): JobUpdate =>
       failure(this.#link, job, policy, failed, wait ?? wishFor(error))
     const { change } = decide(claim.job)
-    const hint = policy.isPatient && policy.isDefault ? firstFailureHint(delivery.attempt) : {}
+    const hint = policy.isDefault ? firstFailureHint(delivery.attempt) : {}
     if (wait === undefined)
       inTraceOfFailure(claim, () => this.#logFailure(delivery, error, change.state === 'dead', hint))
     else this.#refusals.waits('a job', { queue: keys.name, job: delivery.id, error: failed.message })
@@ -535,7 +507,7 @@ export class JobWorker<Payload = unknown> {
     // Most handlers stop within this turn of the event loop.
     await settledWithin(world, ended, 0)
     const maxWaitMs = Math.min(maxOverrunMs, Math.ceil(overrunTimeouts * (this.#options.timeoutMs ?? 0)))
-    if (!isDone && !keeps(world, 'job-overrun')) this.#overruns.set(claim, { ended, maxWaitMs })
+    if (!isDone) this.#overruns.set(claim, { ended, maxWaitMs })
     throw late
   }
 

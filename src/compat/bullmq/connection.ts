@@ -2,7 +2,7 @@ import { quietWorld, simulatedPlaceOf } from '../../engines/open/open-engine.ts'
 import { declaredAdapters } from '../../blocks/declared-adapters.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { Althing, open } from '../../blocks/althing.ts'
-import { asBinding } from '../../core/contracts/compatibility.ts'
+import { asBinding } from '../../core/serverless/serverless-options.ts'
 import type { Any } from './any.ts'
 import { type Target, targetOf } from './redis-target.ts'
 

@@ -1,10 +1,10 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
-import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { keySegment } from '../../core/block/names.ts'
 import { badOption } from './errors.ts'
 import type { RepeatOptions } from './repeat-times.ts'
 import { lacking } from './lacking.ts'
+import { warnOfUnknownOption } from './unknown-options.ts'
 
 export interface BackoffOptions {
   /** `fixed`, `exponential`, or one that `settings.backoffStrategy` of the worker knows. */
@@ -120,7 +120,7 @@ export function checkJobOptions(options: JobsOptions & { readonly debounce?: unk
     )
   if (repeat !== undefined && repeat.count === undefined)
     throw lacking('the option repeat of a job', 'use queue.upsertJobScheduler()')
-  warnOfUnknownOptions(options, known)
+  warnOfUnknownOption(options, known)
   wholeNumber('attempts', attempts ?? 0, 0)
   checkPriority(priority ?? 0)
   if (jobId) checkJobId(String(jobId as string | number))

@@ -12,7 +12,7 @@ import { Entry } from './storage/entry.ts'
 import { Hold, tokenOf } from './storage/hold.ts'
 import { stall } from './storage/job-moves.ts'
 import { advanceScheduler, sweepSchedulers } from './storage/job-schedulers.ts'
-import { sweepOldLayout } from './storage/old-layout.ts'
+import { sweepOldLayout } from './migrations/old-layout.ts'
 import type { QueueData } from './storage/queue-data.ts'
 import { changeLimits } from './storage/queue-limits.ts'
 import { Job } from './job.ts'
@@ -98,8 +98,8 @@ export class JobSource {
       await sweepSchedulers(data, settings?.repeatStrategy)
     })
     const converting = member.chore(() => sweepOldLayout(data))
-    for (const range of [data.link.keys.range('repeats'), data.keys.range('parents')])
-      void converting.follow(range)
+    // The previous release may still store its schedulers as repeats.
+    void converting.follow(data.link.keys.range('repeats'))
     const nativeUpkeep = startUpkeep(data.link, member, queueSettings({}))
     let dueMs = -Infinity
     this.#onLook = (status) => {

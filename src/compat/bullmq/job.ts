@@ -48,17 +48,6 @@ export interface JobHome {
   emit(event: 'progress' | 'removed' | 'error', ...values: unknown[]): boolean
 }
 
-/** The minimal queue interface that a job needs. */
-type BareHome = Pick<JobHome, 'name' | 'data'> & {
-  /** Emits an event on the queue or worker. */
-  emit(event: 'progress' | 'removed', ...values: unknown[]): boolean
-}
-type OldRecord<Data> = Pick<Entry, 'id' | 'header'> & { readonly data: Data }
-
-function homeOf(queue: BareHome): JobHome {
-  return ('opts' in queue ? queue : { ...queue, qualifiedName: `bull:${queue.name}`, opts: {} }) as JobHome
-}
-
 export interface BulkJob<DataType = Any, NameType extends string = string> {
   readonly name: NameType
   readonly data: DataType
@@ -81,26 +70,9 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
   }
 
   /** Creates a job object without storing it. Use `queue.add` instead. */
-  constructor(queue: JobHome, name: NameType, data: DataType, opts?: JobsOptions, id?: string)
-  /** @deprecated Use `Job.fromId`. */
-  constructor(queue: BareHome, stored: Any, atWork?: Any)
-  constructor(
-    queue: BareHome,
-    name: NameType | OldRecord<DataType>,
-    data: DataType,
-    opts: JobsOptions = {},
-    id = '',
-  ) {
-    const home = homeOf(queue)
-    const old = typeof name === 'object' ? name : undefined
-    super(
-      home,
-      (old?.header?.type ?? name) as NameType,
-      old?.data ?? data,
-      old?.header?.bullmq?.opts ?? opts,
-      old?.id ?? id,
-    )
-    this.#home = home
+  constructor(queue: JobHome, name: NameType, data: DataType, opts: JobsOptions = {}, id = '') {
+    super(queue, name, data, opts, id)
+    this.#home = queue
   }
 
   /** Adds a job to a queue. */
@@ -131,11 +103,11 @@ export class Job<DataType = Any, ReturnType = Any, NameType extends string = str
 
   /** Returns the job with this id, or `undefined` if it does not exist. */
   static async fromId<T = Any, R = Any, N extends string = string>(
-    queue: BareHome,
+    queue: JobHome,
     id: string,
   ): Promise<Job<T, R, N> | undefined> {
     const entry = id ? await (await queue.data()).find(id) : undefined
-    return entry && this.fromEntry<T, R, N>(homeOf(queue), entry)
+    return entry && this.fromEntry<T, R, N>(queue, entry)
   }
 
   /** Creates a job object from its serialized form. */
@@ -525,8 +497,8 @@ export function newJob(queue: QueueData, { name, data = {}, opts = {} }: BulkJob
     throw refusal('too-large', `The size of job ${name} exceeds the limit ${opts.sizeLimit} bytes`)
   const id = opts.jobId
     ? String(opts.jobId as string | number)
-    : sharedLane(opts) === undefined && !queue.hasUuids
+    : sharedLane(opts) === undefined
       ? ''
       : queue.ids.v7()
-  return { queue: queue.name, id, name, data: text, opts, keepsPlace: queue.keepsPlaces || undefined }
+  return { queue: queue.name, id, name, data: text, opts }
 }

@@ -1,4 +1,3 @@
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import type { Hold } from './storage/hold.ts'
 import type { QueueData } from './storage/queue-data.ts'
@@ -31,13 +30,10 @@ export class ManualFetcher implements JobSink {
     const request = { ...createDeferred<Job | undefined>(), token, isBlocking }
     const waitMs = (this.#worker.opts.drainDelay ?? 5) * 1_000
     const { world } = this.#data
-    const timer =
-      isBlocking && keeps(world, 'bullmq-fetch')
-        ? undefined
-        : world.timers.after(waitMs, () => this.#dismiss([request]))
+    const timer = world.timers.after(waitMs, () => this.#dismiss([request]))
     this.#requests.add(request)
     this.#resize()
-    return request.promise.finally(() => timer?.cancel())
+    return request.promise.finally(() => timer.cancel())
   }
 
   async work(job: Job, hold: Hold): Promise<void> {

@@ -1,7 +1,6 @@
 import { EventEmitter } from 'node:events'
 import { forUpkeep } from '../../core/contracts/beat.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
-import { warnOfUnknownOptions } from '../../core/contracts/known-options.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -13,6 +12,7 @@ import { QueueData } from './storage/queue-data.ts'
 import { flowBackend } from './flow-reader.ts'
 import { refuseMethods } from './lacking.ts'
 import type { Telemetry } from './telemetry.ts'
+import { warnOfUnknownOption } from './unknown-options.ts'
 
 export interface QueueBaseOptions {
   /** The connection to the store that holds the jobs. See {@link ConnectionOptions}. */
@@ -68,7 +68,7 @@ export class QueueBase<Options extends QueueBaseOptions = QueueBaseOptions> exte
     if (typeof name !== 'string' || name === '') throw new Error('Queue name must be provided')
     if (name.includes(':')) throw new Error('Queue name cannot contain :')
     this.#connection = new Connection(options?.connection)
-    warnOfUnknownOptions(options, [...ownOptions, ...commonOptions])
+    warnOfUnknownOption(options, [...ownOptions, ...commonOptions])
     this.name = name
     this.opts = options
     this.qualifiedName = `${options.prefix ?? 'bull'}:${name}`

@@ -13,7 +13,6 @@ import {
   type Scheduler,
   schedulerJson,
 } from './storage/job-schedulers.ts'
-import { listNativeSchedulers } from './storage/native-schedulers.ts'
 import { type RateLimit, readLimits } from './storage/queue-limits.ts'
 import { type Metrics, readMetrics } from './storage/queue-metrics.ts'
 import { nodeOf, readFlow } from './flow-reader.ts'
@@ -190,23 +189,20 @@ export class QueueGetters<
   /** Lists the queue's job schedulers. */
   async getJobSchedulers(start = 0, end = -1, asc = false): Promise<JobSchedulerJson<Data>[]> {
     const data = await this.data()
-    const native = data.hasNativeSchedulers ? await listNativeSchedulers(data) : []
-    const found = [...(await listSchedulers(data)), ...native].sort((a, b) => a.nextMs - b.nextMs)
+    const found = await listSchedulers(data)
     return sliceOf(asc ? found : found.toReversed(), start, end).map(schedulerJson)
   }
 
   /** Returns a job scheduler, or `undefined` if it does not exist. */
   async getJobScheduler(id: string): Promise<JobSchedulerJson<Data> | undefined> {
-    const { editor, keys, hasNativeSchedulers } = await this.data()
-    if (hasNativeSchedulers) return (await this.getJobSchedulers()).find(({ key }) => key === id)
+    const { editor, keys } = await this.data()
     const found = await editor.run((edit) => edit.read<Scheduler>(keys.of('schedulers', id)))
     return found && schedulerJson(found)
   }
 
   /** Counts the queue's job schedulers. */
   async getJobSchedulersCount(): Promise<number> {
-    const { link, keys, hasNativeSchedulers } = await this.data()
-    if (hasNativeSchedulers) return (await this.getJobSchedulers()).length
+    const { link, keys } = await this.data()
     return (await link.store.range({ ...keys.range('schedulers'), countOnly: true })).count
   }
 

@@ -14,11 +14,6 @@ import {
   removeScheduler,
   upsertScheduler,
 } from './storage/job-schedulers.ts'
-import {
-  fitsNativeRepeat,
-  removeNativeScheduler,
-  upsertNativeScheduler,
-} from './storage/native-schedulers.ts'
 import { newEntry } from './storage/new-job.ts'
 import type { QueueData } from './storage/queue-data.ts'
 import { changeLimits, checkedRate, holdQueue, readLimits } from './storage/queue-limits.ts'
@@ -122,14 +117,10 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
         if (opts[option]) throw lacking(`the option ${option} of a job scheduler`)
       const template = { ...newJob(data, { name, data: jobTemplate.data, opts }), id }
       const strategy = this.opts.settings?.repeatStrategy
-      const isNative = data.hasNativeSchedulers && strategy === undefined && fitsNativeRepeat(repeat)
-      const next = isNative
-        ? await upsertNativeScheduler(data, template, repeat)
-        : await data.editor.run(
-            (edit) => upsertScheduler(edit, template, repeat, strategy),
-            schedulerLane(id),
-          )
-      if (data.hasNativeSchedulers && !isNative) await removeNativeScheduler(data, id)
+      const next = await data.editor.run(
+        (edit) => upsertScheduler(edit, template, repeat, strategy),
+        schedulerLane(id),
+      )
       trace?.set({ 'job.scheduler.id': id, 'job.id': next?.id })
       return (next && Job.fromEntry(this, newEntry(next, data.nowMs))) as Job<DataType, ResultType, NameType>
     })
@@ -138,9 +129,8 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
   /** Removes a job scheduler, and returns whether it existed. */
   async removeJobScheduler(id: string): Promise<boolean> {
     const data = await this.data()
-    const wasNative = data.hasNativeSchedulers && (await removeNativeScheduler(data, id))
     const place = { queue: data.name, id }
-    return (await data.editor.run((edit) => removeScheduler(edit, place), schedulerLane(id))) || wasNative
+    return await data.editor.run((edit) => removeScheduler(edit, place), schedulerLane(id))
   }
 
   /** Appends a line to the job's log, and returns the number of lines. */
@@ -165,7 +155,7 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
     )
   }
 
-  /** @deprecated Use `removeDeduplicationKey`. */
+  /** BullMQ's other name for `removeDeduplicationKey`. */
   removeDebounceKey(id: string): Promise<number> {
     return this.removeDeduplicationKey(id)
   }

@@ -1,5 +1,4 @@
 import { textFromBytes } from '../../core/base/bytes.ts'
-import type { World } from '../../core/contracts/world.ts'
 import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { valueJson, parseSharedJson } from '../../core/contracts/values.ts'
 import type { Headers } from '../../core/messages/message.ts'
@@ -77,7 +76,6 @@ export function fromRabbit(
 export function toRabbit(
   { id, header, data }: BridgedMessage,
   nowMs: number,
-  world: Pick<World, 'compatibility'> = {},
 ): { readonly content: Buffer; readonly properties: RabbitProperties } {
   const { atMs, type, version, source, correlationId, priority, ttlMs, traceparent, contentType } = header
   const headers: Record<string, string | number | boolean> = {}

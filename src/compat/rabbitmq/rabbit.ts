@@ -106,7 +106,7 @@ class RabbitEnd implements BridgeEnd {
 
   async send(message: BridgedMessage): Promise<void> {
     const { queue, exchange = '', routingKey = message.header.subject ?? '' } = this.#options
-    const { content, properties } = toRabbit(message, this.#world.clock.wallMs(), this.#world)
+    const { content, properties } = toRabbit(message, this.#world.clock.wallMs())
     this.#assertFits(content, { ...properties, routingKey: queue ?? routingKey })
     this.#returned.delete(message.id)
     await this.#publish(await this.#linked(), exchange, queue ?? routingKey, content, properties)

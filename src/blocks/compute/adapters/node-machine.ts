@@ -64,7 +64,7 @@ export async function openNodeMachine(world: World, options: MachineOptions): Pr
     capacity,
     functions:
       module === undefined ? namesIn(here.exports) : await namesOf(module, capacity.memory, options.signal),
-    // Workers use peer keys. Older releases fetch sealed chunks over plain TCP, even on a secured cluster.
+    // Workers use peer keys, and never a secured cluster's certificates.
     network: new NodeNetwork(world.logger),
     disk,
     files: here.files,

@@ -23,7 +23,7 @@ export class DataSet<K extends Key = string, Value = unknown> {
     const { input, inputs = [input as JobInput], signal } = options
     if (!Array.isArray(inputs) || (input !== undefined && options.inputs !== undefined))
       throw invalidArgument('inputs', options.inputs, 'a list, given in place of input')
-    for (const each of inputs) checkInput(each, parts.world)
+    for (const each of inputs) checkInput(each)
     const machine = await parts.openMachine({})
     let run: JobRun | undefined
     try {

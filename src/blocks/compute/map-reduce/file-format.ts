@@ -1,5 +1,4 @@
 import { invalidArgument } from '../../../core/contracts/errors.ts'
-import { warnOfUnknownOptions } from '../../../core/contracts/known-options.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 
 /**
@@ -45,7 +44,6 @@ export const formatOptions = ['format', 'encoding', 'invalidBytes', 'skipLines',
 
 /** `undefined` for plain lines with no options. Throws `invalid-argument`. */
 export function checkedFormat(input: FileFormat): FileFormat | undefined {
-  warnOfUnknownOptions(input, ['files', 'stored', ...formatOptions])
   const { format = 'lines', encoding, invalidBytes, skipLines, delimiter, header, quote, multiline } = input
   if (!formats.includes(format)) throw invalidArgument('format', format, "'lines', 'jsonl', 'csv' or 'tsv'")
   if (![undefined, 'fail', 'replace'].includes(invalidBytes))

@@ -7,7 +7,7 @@ import { splitFiles } from './lines.ts'
 import { snapshot } from './snapshot.ts'
 import { type Split, withFormat } from './step.ts'
 import { splitBlocks, storedBlocks, type StoredSplit } from './stored-files.ts'
-import { checkOptionNames, type Setting } from '../../../core/contracts/call-options.ts'
+import { checkOptionNames } from '../../../core/contracts/call-options.ts'
 
 /**
  * The input of a job: `files` that all workers see at the same path, `stored` paths in `althing.files`, or an
@@ -26,7 +26,7 @@ const splitsWanted = 16
 /** A reduce task's input lists a segment of each. */
 const splitsMax = 2_000
 
-export function checkInput(input: JobInput, setting: Setting): void {
+export function checkInput(input: JobInput): void {
   const isObject = typeof input === 'object' && input !== null
   if (isObject && (Symbol.iterator in input || Symbol.asyncIterator in input)) return
   if (isObject && !('files' in input && 'stored' in input)) {

@@ -1,25 +1,20 @@
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import { byteCount, type ByteSize } from '../../../core/contracts/byte-size.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import { prefixRange, textFromBytes } from '../../../core/base/bytes.ts'
 import { jsonBytes } from '../../../core/base/json-bytes.ts'
-import { insist } from '../../../core/block/insist.ts'
-import { readWholeRange } from '../../../core/block/range-pages.ts'
 import { checkedName } from '../../../core/block/names.ts'
 import type { FileService } from '../../files/file-service.ts'
 import { boundedWork } from '../../../core/messages/bounded-json.ts'
 import { jsonIn } from '../../queues/job-record.ts'
-import { keys } from '../compute-keys.ts'
-import { recordIn } from '../../../core/block/key-operations.ts'
-import type { StageProgress, TaskSpec, WorkerRecord } from '../records.ts'
+import type { StageProgress, TaskSpec } from '../records.ts'
 import { type TaskOptions, taskSpec } from '../task-options.ts'
 import type { Machine, OpenMachine } from '../workers/machine.ts'
 import type { Chunk, ChunkStyle, Pairs } from './chunk-format.ts'
 import { ChunkWriter, LostData, readSegment } from './chunks.ts'
 import { copyItems, lengthOf } from './column.ts'
-import { checkedFormat, type FileFormat } from './file-format.ts'
+import { checkedFormat } from './file-format.ts'
 import { checkSplitCount, fileSplits, type JobInput, storedSplits, valueSplits } from './job-input.ts'
 import { JobPresence, type PresenceParts } from './job-presence.ts'
 import { lossesMax, Part, unreachable } from './lineage.ts'
@@ -156,7 +151,7 @@ export class JobRun {
 
   async compute(inputs: readonly (JobInput | JobRun)[], signal: AbortSignal): Promise<void> {
     const { partitions, cache: isKept = false, splitSize, compress = false } = this.#options
-    this.#style = { compress, hasColumns: await this.#allReadColumns(signal) }
+    this.#style = { compress, hasColumns: true }
     for (const [input, each] of inputs.entries())
       for (const part of await this.#mapsOf(each, [input, inputs.length], signal))
         this.#maps.push({ part, input })
@@ -180,14 +175,6 @@ export class JobRun {
     await Promise.all(this.#reduces.map((part) => this.#awaitPart(part)))
     // The job has ended for its caller: parts that are lost from now on are computed again in silence.
     for (const part of [...this.#reduces, ...this.#maps.map((map) => map.part)]) part.onMade = undefined
-  }
-
-  /** False during an upgrade, while a worker of an earlier release is in the pool. */
-  async #allReadColumns(signal: AbortSignal): Promise<boolean> {
-    const { store, world } = this.#parts
-    const read = () => readWholeRange(store, prefixRange(keys.workers), { signal })
-    const { kvs } = await insist(world, signal, read)
-    return kvs.every((kv) => recordIn<WorkerRecord>(kv).readsColumns === true)
   }
 
   async #awaitPart(part: Part): ReturnType<Part['get']> {
@@ -216,10 +203,9 @@ export class JobRun {
       )
     }
     const bytes = splitSize === undefined ? undefined : byteCount('splitSize', splitSize)
-    const defaults: FileFormat = keeps(this.#parts.world, 'invalid-bytes') ? { invalidBytes: 'replace' } : {}
     if ('stored' in given) {
       const stored = await storedSplits(this.#parts.files(), [given.stored].flat(), bytes, signal)
-      const format = checkedFormat({ ...defaults, ...given })
+      const format = checkedFormat(given)
       return stored.map(({ ranges, near }) => {
         const part = new Part([], () => map(withFormat({ kind: 'stored', ranges }, format), near))
         if (near?.hosts !== undefined) this.#hosts.set(part, near.hosts)
@@ -229,7 +215,7 @@ export class JobRun {
     const splits =
       'files' in given
         ? await fileSplits(this.#machine.files, [given.files].flat(), bytes, {
-            format: checkedFormat({ ...defaults, ...given }),
+            format: checkedFormat(given),
             inputs,
           })
         : await valueSplits(

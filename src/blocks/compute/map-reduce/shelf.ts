@@ -1,7 +1,6 @@
 import { forUpkeep } from '../../../core/contracts/beat.ts'
 import { NodeAesGcm } from '../../../core/base/aes-gcm.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import { isLoopback, parseAddress } from '../../../core/contracts/address.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { Store } from '../../../core/contracts/store.ts'
@@ -32,7 +31,7 @@ interface Stored {
   peerKey?: PeerKey | undefined
 }
 
-/** Starts the name of a file that is served over TLS. Older releases pass names on unchanged, and their own are hexadecimal. */
+/** Starts the name of a file that is served over TLS. The names of other files are hexadecimal. */
 const tlsMark = 't'
 const tidyMs = 2_000
 const cipher = new NodeAesGcm()
@@ -67,8 +66,7 @@ export class Shelf {
   /** Where it listens, or will listen. */
   async address(): Promise<string> {
     const { address, world, store } = this.#options
-    const hosts = keeps(world, 'peer-address') ? [] : store.serverHosts
-    return address ?? (await defaultPeerAddress(world, hosts, addressOption))
+    return address ?? (await defaultPeerAddress(world, store.serverHosts, addressOption))
   }
 
   /** Appends to one new file, one chunk at a time. The file is removed when its job is gone. */

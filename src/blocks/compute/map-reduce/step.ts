@@ -26,7 +26,6 @@ export type Split =
   | { readonly kind: 'records'; readonly of: Lines; readonly format: FileFormat }
   | { readonly kind: 'values' | 'pairs'; readonly segments: readonly Segment[] }
 
-/** A kind of its own, so that a worker of an earlier release fails instead of ignoring the format. */
 export function withFormat(lines: Lines, format: FileFormat | undefined): Split {
   return format === undefined ? lines : { kind: 'records', of: lines, format }
 }
@@ -36,7 +35,7 @@ export type StepWork =
   | { readonly stage: 'reduce'; readonly segments: readonly Segment[]; readonly isKept: boolean }
 
 export interface StepParams {
-  /** As plain JSON, which workers of every release read. */
+  /** As plain JSON. */
   readonly params: unknown
   /** Their `workingJson`, if plain JSON may have lost a part. */
   readonly markedParams?: string

@@ -202,7 +202,6 @@ describe('policies', () => {
     [{ policy: 'fair' }, [5, 5]],
     [{ tenants: { b: { weight: 4 } } }, [2, 8]],
     [{ policy: 'capacity', tenants: { b: { guaranteed: 0.3 } } }, [7, 3]],
-    [{ policy: 'fifo', tenants: { a: { most: 0.4 } } }, [4, 6]],
     [{ policy: 'fifo', tenants: { a: { max: 0.4 } } }, [4, 6]],
   ]
 
@@ -247,7 +246,7 @@ describe('policies', () => {
     const options = fc.record({
       policy: fc.constantFrom('fair', 'fifo', 'capacity'),
       preempt: fc.boolean(),
-      patience: fc.constantFrom(0, 1e6),
+      reserveAfter: fc.constantFrom(0, 1e6),
     })
     const property = fc.property(
       options,

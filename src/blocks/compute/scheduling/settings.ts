@@ -1,6 +1,5 @@
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
-import { resolveAliases } from '../../../core/contracts/option-aliases.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { checkedName } from '../../../core/block/names.ts'
@@ -19,8 +18,6 @@ export interface TenantRules {
   readonly guaranteed?: number
   /** The largest share of the pool that the tenant may use, from 0 to 1. Default: 1. */
   readonly max?: number
-  /** @deprecated Use `max`. */
-  readonly most?: number
 }
 
 /** Changes to the scheduler's settings. Omitted options keep their current values. */
@@ -36,8 +33,6 @@ export interface SchedulerOptions {
   readonly preempt?: boolean
   /** How long smaller tasks may overtake a large one before capacity is reserved for it. Default: `'30s'`. */
   readonly reserveAfter?: Duration
-  /** @deprecated Use `reserveAfter`. */
-  readonly patience?: Duration
   /**
    * How long a task with the `near` option waits for its preferred worker, and then for its preferred zone,
    * before it runs elsewhere. Default: `'3s'`.
@@ -47,10 +42,18 @@ export interface SchedulerOptions {
   readonly tenants?: Readonly<Record<string, TenantRules>>
 }
 
+/** A tenant's rules as they are stored and reported. */
+export interface TenantSettings extends Omit<TenantRules, 'max'> {
+  /** The option `max`. */
+  readonly most?: number
+}
+
 export interface SchedulerSettings
-  extends Required<Omit<SchedulerOptions, 'reserveAfter' | 'patience' | 'localityWait'>> {
+  extends Required<Pick<SchedulerOptions, 'policy' | 'placement' | 'preempt'>> {
+  /** The option `reserveAfter`. */
   readonly patienceMs: number
   readonly localityWaitMs: number
+  readonly tenants: Readonly<Record<string, TenantSettings>>
 }
 
 export const defaultSettings: SchedulerSettings = {
@@ -63,42 +66,40 @@ export const defaultSettings: SchedulerSettings = {
 }
 
 /** Throws `invalid-argument`. */
-export function changedSettings(before: SchedulerSettings, given: SchedulerOptions): SchedulerSettings {
-  const options = resolveAliases(given, { reserveAfter: 'patience' })
-  assertKnownOptions(options, ['policy', 'placement', 'preempt', 'patience', 'localityWait', 'tenants'])
+export function changedSettings(before: SchedulerSettings, options: SchedulerOptions): SchedulerSettings {
+  assertKnownOptions(options, ['policy', 'placement', 'preempt', 'reserveAfter', 'localityWait', 'tenants'])
   const { policy = before.policy, placement = before.placement, preempt = before.preempt } = options
   if (!policies.includes(policy)) throw invalidArgument('policy', policy, "'fair', 'capacity' or 'fifo'")
   if (!placements.includes(placement)) throw invalidArgument('placement', placement, "'spread' or 'pack'")
   if (typeof preempt !== 'boolean') throw invalidArgument('preempt', preempt, 'true or false')
   const changed = Object.entries(options.tenants ?? {}).map(
-    ([name, rules]) => [name, resolveAliases(rules, { max: 'most' })] as const,
+    ([name, rules]) => [name, checkedRules(`tenants.${checkedName('tenant', name)}`, rules)] as const,
   )
-  for (const [, rules] of changed)
-    if (rules instanceof Object) assertKnownOptions(rules, ['weight', 'guaranteed', 'most'])
   const tenants = { ...before.tenants, ...Object.fromEntries(changed) }
-  for (const [name, rules] of Object.entries(tenants))
-    checkRules(`tenants.${checkedName('tenant', name)}`, rules)
   const promised = Object.values(tenants).reduce((sum, { guaranteed = 0 }) => sum + guaranteed, 0)
   if (promised > 1 + 1e-9) throw invalidArgument('the sum of the guaranteed shares', promised, 'at most 1')
   return {
     policy,
     placement,
     preempt,
-    patienceMs: durationArgument('patience', options.patience ?? before.patienceMs),
+    patienceMs: durationArgument('reserveAfter', options.reserveAfter ?? before.patienceMs),
     localityWaitMs: durationArgument('localityWait', options.localityWait ?? before.localityWaitMs),
     tenants,
   }
 }
 
-function checkRules(field: string, rules: TenantRules): void {
+function checkedRules(field: string, rules: TenantRules): TenantSettings {
   if (typeof rules !== 'object' || rules === null)
     throw invalidArgument(field, rules, 'an object such as { weight: 2 }')
-  const { weight = 1, guaranteed = 0, most = 1 } = rules
+  assertKnownOptions(rules, ['weight', 'guaranteed', 'max'])
+  const { max: most, ...others } = rules
+  const { weight = 1, guaranteed = 0 } = others
   const check = (name: string, value: number, min: number, max: number): void => {
     if (!(typeof value === 'number' && value >= min && value <= max))
       throw invalidArgument(`${field}.${name}`, value, `a number from ${min} to ${max}`)
   }
   check('weight', weight, 0.001, 1_000)
-  check('most', most, 0, 1)
-  check('guaranteed', guaranteed, 0, most)
+  check('max', most === undefined ? 1 : most, 0, 1)
+  check('guaranteed', guaranteed, 0, most ?? 1)
+  return most === undefined ? others : { ...others, most }
 }

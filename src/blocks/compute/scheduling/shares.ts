@@ -1,5 +1,5 @@
 import { dominantShare, noResources, plus, type Resources } from '../resources.ts'
-import type { SchedulerSettings, TenantRules } from './settings.ts'
+import type { SchedulerSettings, TenantSettings } from './settings.ts'
 
 /** What each tenant holds of the pool, and what the policy makes of that. */
 export class Shares {
@@ -49,8 +49,8 @@ export class Shares {
     return due === 0 ? Infinity : this.of(tenant, more) / due
   }
 
-  #rulesOf(tenant: string): TenantRules {
+  #rulesOf(tenant: string): TenantSettings {
     const { tenants } = this.#settings
-    return Object.hasOwn(tenants, tenant) ? (tenants[tenant] as TenantRules) : {}
+    return Object.hasOwn(tenants, tenant) ? (tenants[tenant] as TenantSettings) : {}
   }
 }

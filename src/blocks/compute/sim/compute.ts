@@ -42,7 +42,7 @@ class ComputeWorkload extends PoolWorkload {
   async use(user: User): Promise<void> {
     const compute = new ComputeService(user)
     await insisted(user, () =>
-      compute.configure({ preempt: this.#preempts, patience: '1s', localityWait: 200 }),
+      compute.configure({ preempt: this.#preempts, reserveAfter: '1s', localityWait: 200 }),
     )
     let busy = 0
     const work = async (cpu: number, context: TaskContext): Promise<void> => {

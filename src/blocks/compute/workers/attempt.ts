@@ -91,7 +91,6 @@ export class Attempt {
         token: this.fence.token,
         input: input?.value ?? new Uint8Array(),
         saved: saved?.value,
-        compatibility: world.compatibility,
       }
       const waitedMs = Math.max(0, this.#run.atMs - (task.retry ?? task).atMs)
       const traced = { id, header: task, destination: task.name, waitedMs }
@@ -220,7 +219,7 @@ export class Attempt {
   }
 }
 
-/** Tasks of 0.3 ignored `retryAfter`, and could not set `backoff`. */
+/** A task without `backoff`, such as a step of a map-reduce job, ignores `retryAfter`. */
 function heeded({ backoff }: TaskRecord, wish: RunRecord['wish']): RunRecord['wish'] {
   return backoff !== undefined || wish?.reason !== undefined ? wish : undefined
 }

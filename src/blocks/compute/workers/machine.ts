@@ -1,6 +1,5 @@
 // What a worker needs of the machine that it runs on. The real one is in `src/blocks/compute/adapters`; `world-machine.ts` serves in the simulator.
 import type { RetryWish } from '../../../core/retries/retry-errors.ts'
-import type { Compatibility } from '../../../core/contracts/world.ts'
 import type { Operation, Compare } from '../../../core/contracts/store.ts'
 import type { Disk, Network } from '../../../core/contracts/world.ts'
 import type { ReadFileOptions } from '../../files/file-types.ts'
@@ -69,7 +68,6 @@ export interface TaskCall {
   /** The task's input, encoded as JSON. */
   readonly input: Uint8Array
   readonly saved: Uint8Array | undefined
-  readonly compatibility?: Compatibility | undefined
 }
 
 export type TaskOutcome =

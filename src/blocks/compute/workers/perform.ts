@@ -18,7 +18,6 @@ import { refusalIn } from '../../../core/retries/refusal-wait.ts'
 import { asAttempt } from '../../../core/retries/work-attempt.ts'
 import { unlessFailedResponse, wishFor } from '../../../core/retries/judge-failure.ts'
 import { storedError } from '../../../core/retries/stored-error.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 
 /** The second argument of a task's function. */
 export interface TaskContext<State = unknown> {
@@ -107,12 +106,12 @@ export async function perform(
     }
     const running = new RunningTask(task.depth ?? 0, (is) => void services.setWaiting?.(is).catch(() => {}))
     const returned = await running.run(() => asAttempt(context, () => exported(input, context)))
-    if (!keeps(call, 'failure-rule')) unlessFailedResponse(returned)
+    unlessFailedResponse(returned)
     const result = boundedResult('result', returned, undefined, `internal${marks}`)
     for (const check of checks) await check
     return { result, writes, compare }
   } catch (error) {
-    return failed(error, { ...performer, compatibility: call.compatibility })
+    return failed(error, performer)
   }
 }
 

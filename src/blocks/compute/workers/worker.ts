@@ -1,4 +1,3 @@
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import { drainWithin, type ShutdownBudget } from '../../../core/block/shutdown-budget.ts'
 import { untilTickMs, forUpkeep } from '../../../core/contracts/beat.ts'
 import { isPermanent } from '../../../core/contracts/background-failure.ts'
@@ -18,6 +17,7 @@ import type { KeptLease } from '../../../core/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
 import { onOwnLease } from '../../../core/leases/own-lease.ts'
 import { checkedName, leaseTtlMs, nameOfSegment, randomId } from '../../../core/block/names.ts'
+import { untilOlderProcessesLeave } from '../../../core/block/older-processes.ts'
 import { followRange, type RangeState } from '../../../core/block/range-follower.ts'
 import type { FileService } from '../../files/file-service.ts'
 import { keys, runKey } from '../compute-keys.ts'
@@ -151,13 +151,9 @@ export class ComputeWorker {
     await this[interrupt]()
   }
 
-  /**
-   * Closes the worker. With `compatibility: '0.5'` its tasks finish first, so do not await it in a task. Otherwise
-   * they stop, and restart on other workers without using up an attempt.
-   */
+  /** Closes the worker. Its tasks finish first, so do not await it in a task. */
   close(): Promise<void> {
     const { world } = this.#parts
-    if (keeps(world, 'close-waits')) return this[interrupt]()
     return warningIfSlow(world, { worker: this.#facts.name }, this.#drain())
   }
 
@@ -191,6 +187,11 @@ export class ComputeWorker {
     const worker = `${name.replace(/[^\w.-]+/g, '_').slice(0, 64)}-${randomId(world).slice(0, 8)}`
     const over = sharedAbortController()
     ended.addEventListener('abort', () => over.abort(), { once: true })
+    await insist(world, ended, () => untilOlderProcessesLeave({ store, world }, keys.workers, ended)).catch(
+      (error: unknown) => {
+        if (!ended.aborted) throw error
+      },
+    )
     if (ended.aborted) return
     const onWaiting = (): void => this.#hurry.abort()
     const refusals = new RefusalLog(world)
@@ -272,7 +273,7 @@ export class ComputeWorker {
 }
 
 function factsOf(
-  { machine, program, world }: WorkerParts,
+  { machine, program }: WorkerParts,
   options: ComputeWorkerOptions,
 ): Omit<WorkerRecord, 'isDraining' | 'measured'> {
   const { name = machine.name, zone, commands = [], score } = options

@@ -11,10 +11,10 @@ import { type CreateWorkload, Workload } from '../../../testing/recipe-simulatio
 const everyMs = 1_000
 const shared = {
   missed: 'run-all',
-  missedMax: 500,
+  maxMissed: 500,
   startWithin: '5s',
   overlap: 'queue',
-  runsMax: 100,
+  maxRuns: 100,
 } as const
 
 /** Every user takes part in the same schedules: one that runs each occurrence at most once, and one that runs each until it has ended. */
@@ -68,8 +68,8 @@ class CronWorkload extends Workload {
       every: everyMs,
       ttl: configuration.ttlMs,
       delivery,
-      attemptsMax: 100,
-      historyMax: 1_000,
+      attempts: 100,
+      maxHistory: 1_000,
       run: async (run) => {
         const observed = this.#begin(user, run)
         await pause(world, Math.min(random.exponential(600), 3_000))

@@ -10,22 +10,39 @@ import { atomicJobsIn, StoreJobs } from './store/store-jobs.ts'
 import { noteDueJobs } from './due-jobs.ts'
 
 const reopenMs = 1_000
+const maxRemembered = 10_000
 
-/** The engine's own queues where it has them, and otherwise the model on the store's keys. The first call opens them. */
-export function openJobs(store: Store, world: World): SqlJobStore {
-  return new LateJobs(store, world)
+/** Turns what a queue has stored into the current format. The calls of `jobs` start no migration. */
+type Migration = (jobs: MigratingJobs, queue: string, call?: CallOptions) => Promise<void>
+
+export interface MigratingJobs extends SqlJobStore {
+  /** Runs the migration now. The first call on each queue does so by itself. */
+  migrate(queue: string, call?: CallOptions): Promise<void>
 }
 
-class LateJobs implements SqlJobStore {
+/** A migration that fails in this way is left to a worker. */
+export function isLeftToWorker(error: unknown): boolean {
+  return isAlthingError(error, 'permission-denied') || isAlthingError(error, 'no-space')
+}
+
+/** The engine's own queues where it has them, and otherwise the model on the store's keys. The first call opens them. */
+export function openJobs(store: Store, world: World, migration?: Migration): MigratingJobs {
+  return new LateJobs(store, world, migration)
+}
+
+class LateJobs implements MigratingJobs {
   readonly #store: Store
   readonly #world: World
+  readonly #migration: Migration | undefined
+  readonly #migrated = new Set<string>()
   #jobs: JobStore | undefined
   #opening: Promise<JobStore> | undefined
   #isClosed = false
 
-  constructor(store: Store, world: World) {
+  constructor(store: Store, world: World, migration?: Migration) {
     this.#store = store
     this.#world = world
+    this.#migration = migration
   }
 
   /** Until it is open: a number that every engine allows. */
@@ -34,24 +51,30 @@ class LateJobs implements SqlJobStore {
   }
 
   readonly run: JobStore['run'] = (steps, call) => {
-    const running = this.#use(call, (jobs) => jobs.run(steps, call))
+    const run = (): ReturnType<JobStore['run']> => this.#use(call, (jobs) => jobs.run(steps, call))
+    const isReady = steps.every(({ commands }) => commands.every(({ queue }) => this.#isReady(queue)))
+    const queues = isReady ? [] : new Set(steps.flatMap(({ commands }) => commands.map(({ queue }) => queue)))
+    const running = isReady
+      ? run()
+      : Promise.all([...queues].map((each) => this.#ready(each, call))).then(run)
     if (this.#world.shifts === undefined) return running
     return running.then((replies) => {
       noteDueJobs(this.#world, steps, replies)
       return replies
     })
   }
-  readonly get: JobStore['get'] = (queue, ids, call) => this.#use(call, (jobs) => jobs.get(queue, ids, call))
+  readonly get: JobStore['get'] = (queue, ids, call) =>
+    this.#useQueue(queue, call, (jobs) => jobs.get(queue, ids, call))
   readonly list: JobStore['list'] = (queue, query, call) =>
-    this.#use(call, (jobs) => jobs.list(queue, query, call))
+    this.#useQueue(queue, call, (jobs) => jobs.list(queue, query, call))
   readonly idsWith: JobStore['idsWith'] = (queue, prefix, limit, call) =>
-    this.#use(call, async (jobs) => await jobs.idsWith?.(queue, prefix, limit, call))
-  readonly status: JobStore['status'] = (queue, call) => this.#use(call, (jobs) => jobs.status(queue, call))
+    this.#useQueue(queue, call, async (jobs) => await jobs.idsWith?.(queue, prefix, limit, call))
+  readonly status: JobStore['status'] = (queue, call) =>
+    this.#useQueue(queue, call, (jobs) => jobs.status(queue, call))
   readonly queues: JobStore['queues'] = (call) => this.#use(call, (jobs) => jobs.queues(call))
   readonly isAbsent: JobStore['isAbsent'] = (queue, id) => isAbsent(`${prefixOf(queue)}job/${id}`)
   readonly sql: SqlJobs = {
     add: (...given) => this.#use({}, async (jobs) => await sqlOf(jobs).add(...given)),
-    canJoin: (given) => this.#use({}, async (jobs) => 'sql' in jobs && (await sqlOf(jobs).canJoin?.(given))),
     has: (...given) => this.#use({}, async (jobs) => await sqlOf(jobs).has?.(...given)),
     bodyOf: (...given) => this.#use({}, async (jobs) => await sqlOf(jobs).bodyOf?.(...given)),
     readKey: (...given) => this.#use({}, async (jobs) => await sqlOf(jobs).readKey(...given)),
@@ -59,8 +82,9 @@ class LateJobs implements SqlJobStore {
     isSupported: () => this.#use({}, (jobs) => Promise.resolve('sql' in jobs)),
   }
 
-  async *events(...given: Parameters<JobStore['events']>): ReturnType<JobStore['events']> {
-    yield* (await this.#open()).events(...given)
+  async *events(...[queue, options]: Parameters<JobStore['events']>): ReturnType<JobStore['events']> {
+    await this.#ready(queue)
+    yield* (await this.#open()).events(queue, options)
   }
 
   readonly listen: JobStore['listen'] = (...given) => {
@@ -81,9 +105,42 @@ class LateJobs implements SqlJobStore {
     return () => stopped.abort()
   }
 
+  async migrate(queue: string, call?: CallOptions): Promise<void> {
+    const direct = new LateJobs(this.#store, this.#world)
+    direct.#jobs = await this.#use(call, (jobs) => Promise.resolve(jobs))
+    await this.#migration?.(direct, queue, call)
+    this.#remember(queue)
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true
     await (await this.#opening?.catch(() => undefined))?.close()
+  }
+
+  #isReady(queue: string): boolean {
+    return this.#migration === undefined || this.#migrated.has(queue)
+  }
+
+  async #ready(queue: string, call?: CallOptions): Promise<void> {
+    if (this.#isReady(queue)) return
+    await this.migrate(queue, call).catch((error: unknown) => {
+      if (!isLeftToWorker(error)) throw isAlthingError(error) ? withOutcome(error, 'none') : error
+      this.#remember(queue)
+    })
+  }
+
+  #remember(queue: string): void {
+    if (this.#migrated.size >= maxRemembered) this.#migrated.clear()
+    this.#migrated.add(queue)
+  }
+
+  #useQueue<T>(
+    queue: string,
+    call: CallOptions | undefined,
+    use: (jobs: JobStore) => Promise<T>,
+  ): Promise<T> {
+    if (this.#isReady(queue)) return this.#use(call, use)
+    return this.#ready(queue, call).then(() => this.#use(call, use))
   }
 
   #use<T>(call: CallOptions | undefined, use: (jobs: JobStore) => Promise<T>): Promise<T> {

@@ -7,7 +7,6 @@ import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { untilRoom } from '../../../core/block/insist.ts'
 import { nameOfSegment } from '../../../core/block/names.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { ClaimReply, JobCommand, QueueStatus, StoredJob } from '../../../core/contracts/job-store.ts'
 import { pause, settledWithin, untilFired } from '../../../core/contracts/waiting.ts'
@@ -17,13 +16,12 @@ import type { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
 import type { Claimer } from '../job-batcher.ts'
 import type { JobUpdate, QueueLink } from '../queue-link.ts'
 import { Chore } from './chore.ts'
-import { Claim, type ClaimOwner, isSameDelivery, unchanged } from './claim.ts'
+import { Claim, type ClaimOwner, isSameDelivery, unchanged, unclaimed } from './claim.ts'
 import { ClaimSizer, holdMs } from './claim-sizer.ts'
 import { type MemberParts, Membership } from './membership.ts'
 import { Wakeups } from './wakeups.ts'
 import { createDeferred, type Deferred } from '../../../core/base/deferred.ts'
 import type { Shifts } from '../../../core/contracts/shifts.ts'
-import { unclaimed } from '../upgrade/job-lender.ts'
 
 export interface ClaimLoopOptions extends MemberParts {
   readonly keeper: LeaseKeeper
@@ -392,7 +390,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
   }
 
   async #serve(lease: KeptLease, signal: AbortSignal, over: AbortController): Promise<void> {
-    const { upgrades, queue, batcher } = this.link
+    const { batcher } = this.link
     const member = new Membership(this.#options, lease, signal)
     const checking = new Chore(this.link, signal, () => this.#check(member))
     // A check reads every held job again. Quick jobs end sooner than that, and their ends find a loss too.
@@ -417,9 +415,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
         if (signal.aborted) return
       }
       this.#options.onServe?.(member)
-      const wake = (): void => this.#wake()
-      upgrades.followOldProducers(queue, signal, wake)
-      const wakeups = new Wakeups(this.link, member, { wake, check })
+      const wakeups = new Wakeups(this.link, member, { wake: () => this.#wake(), check })
       this.#wakeups = wakeups
       this.#joining?.resolve(member)
       this.#wakeAfter(0)
@@ -449,7 +445,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     await this.link.batcher.sent()
     if (this.#isUnsure) await this.#check(member).catch(() => {})
     // Once the lease is gone, another worker would take the jobs back, and count that as a crash.
-    if (hasJobs && this.closing.aborted && !keeps(this.link.world, 'job-crashes'))
+    if (hasJobs && this.closing.aborted)
       await settledWithin(this.link.world, member.takeBack(member.name), handOverMs)
     await member.lease.release()
     if (hasJobs) await member.takeBack(member.name)

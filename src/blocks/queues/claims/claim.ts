@@ -126,6 +126,11 @@ export function isSameDelivery(job: StoredJob, other: StoredJob | undefined): bo
   return other?.delivery === job.delivery && other.worker === job.worker
 }
 
+/** Puts a claimed job back without costing it an attempt. */
+export function unclaimed({ id, delivery, attempts }: StoredJob): JobChange {
+  return { id, ifDelivery: delivery, state: 'waiting', attempts: attempts - 1 }
+}
+
 /** The conditions that an active job is still exactly as given. */
 export function unchanged({ id, delivery, version }: StoredJob): JobChange {
   return { id, ifDelivery: delivery, ifVersion: version }

@@ -1,12 +1,13 @@
 import type { ProcessRecord } from '../../../core/base/version.ts'
 import { createDeferred } from '../../../core/base/deferred.ts'
-import { isAbsent, isPresent, putJson } from '../../../core/block/key-operations.ts'
+import { isPresent, putJson } from '../../../core/block/key-operations.ts'
 import { nameOfSegment, randomId } from '../../../core/block/names.ts'
+import { untilOlderProcessesLeave } from '../../../core/block/older-processes.ts'
 import { followRange, type RangeState } from '../../../core/block/range-follower.ts'
 import { byCreation } from '../../../core/block/range-pages.ts'
 import { untilTickMs, forUpkeep } from '../../../core/contracts/beat.ts'
 import type { QueueStatus, StoredJob } from '../../../core/contracts/job-store.ts'
-import type { Operation } from '../../../core/contracts/store.ts'
+import { isStoreFull } from '../../../core/contracts/store-reserve.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { KeptLease } from '../../../core/leases/kept-lease.ts'
 import { type QueueCounts, QueueMeter } from '../queue-figures.ts'
@@ -19,8 +20,6 @@ import { version } from '../../../core/base/version.ts'
 /** In `members/WORKER`. */
 export interface MemberRecord extends ProcessRecord {
   readonly program: string
-  /** It shares the queue's jobs with workers of version 0.1.0. */
-  readonly lendsJobs?: boolean | undefined
   /** Of the whole queue. Only the oldest worker reports them. */
   readonly perSecond?: QueueCounts
 }
@@ -28,7 +27,6 @@ export interface MemberRecord extends ProcessRecord {
 export interface MemberParts {
   readonly link: QueueLink
   readonly program: string
-  readonly lendsJobs?: boolean
   readonly nameSuffix?: string
   /** The queue's settings, unless they are the defaults. Producers compare theirs. */
   readonly ownSettings?: object | undefined
@@ -85,18 +83,15 @@ export class Membership {
 
   /** Comes before the first claim: so a worker that has jobs and no key is gone for good. */
   async join(): Promise<QueueStatus> {
-    const { link, program, lendsJobs, ownSettings: settings } = this.#parts
+    const { link, program, ownSettings: settings } = this.#parts
     const call = { signal: this.signal }
-    await this.#barOldDispatcher([
-      putJson(
-        link.keys.of('members', this.name),
-        { althing: version, program, lendsJobs, settings },
-        this.lease.id,
-      ),
-    ])
-    // Until now, the queue could return to the old layout.
-    link.upgrades.forget(link.queue)
-    await link.upgrades.upgrade(link.queue, call)
+    await untilOlderProcessesLeave(link, link.keys.of('members', ''), this.signal)
+    const record = { althing: version, program, settings }
+    await link.store.txn({ then: [putJson(link.keys.of('members', this.name), record, this.lease.id)] }, call)
+    // The stored format can change until the queue has a member. In a full store, the upkeep completes the migration.
+    await link.jobs.migrate(link.queue, call).catch((error: unknown) => {
+      if (!isStoreFull(error)) throw error
+    })
     const status = await link.status(call)
     this.#meter.look(link.world.clock.monotonicMs(), status.totals)
     return status
@@ -124,14 +119,11 @@ export class Membership {
       await this.recoverLost(status)
       await this.#report(status)
     })
-    const barring = new Chore(link, this.signal, () => this.#barOldDispatcher([]))
     void this.#tick(looking)
     await new Promise<void>((resolve, reject) => {
       const onState = ({ kvs, changed }: RangeState): void => {
-        const [oldest] = this.#members
         const { count } = this
         this.#members = byCreation([...kvs.values()]).map(({ key }) => lastSegment(key))
-        if (oldest !== undefined && oldest !== this.name && this.#members[0] === this.name) barring.request()
         if (!this.#members.includes(this.name)) return resolve()
         this.rank = this.#members.indexOf(this.name)
         if (this.isSenior) this.#senior.resolve()
@@ -162,16 +154,6 @@ export class Membership {
       await Promise.all(jobs.map(end))
   }
 
-  /** The oldest worker occupies the dispatcher's role of version 0.1.0. Otherwise an old process could start jobs before the queue is sealed. */
-  async #barOldDispatcher(also: readonly Operation[]): Promise<void> {
-    const { store, keys } = this.#parts.link
-    const role = `${keys.prefix}dispatcher`
-    await store.txn(
-      { compare: [isAbsent(role)], then: [...also, putJson(role, true, this.lease.id)], else: also },
-      { signal: this.signal },
-    )
-  }
-
   async #recoverIfGone(worker: string, jobs: number): Promise<void> {
     const { link } = this.#parts
     const { store, world, keys } = link
@@ -187,7 +169,7 @@ export class Membership {
   }
 
   async #report({ totals }: QueueStatus): Promise<void> {
-    const { link, program, lendsJobs, ownSettings: settings } = this.#parts
+    const { link, program, ownSettings: settings } = this.#parts
     const nowMs = link.world.clock.monotonicMs()
     const perSecond = this.#meter.look(nowMs, totals)
     if (this.#members[0] !== this.name) return
@@ -196,7 +178,7 @@ export class Membership {
     const key = link.keys.of('members', this.name)
     await link.store.txn({
       compare: [isPresent(key)],
-      then: [putJson(key, { althing: version, program, lendsJobs, settings, perSecond }, this.lease.id)],
+      then: [putJson(key, { althing: version, program, settings, perSecond }, this.lease.id)],
     })
     this.#meter.reported = perSecond
     this.#reportAtMs = nowMs + Math.min(idleTicks * tickMs, (this.count - 1) * reportMsPerMember)

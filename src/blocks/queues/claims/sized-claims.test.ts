@@ -11,10 +11,8 @@ import { openJobs } from '../adapters/open-jobs.ts'
 import { withLinks } from '../queue-link.ts'
 import { QueueService } from '../queue-service.ts'
 import type { QueueSettingsOptions } from '../queue-settings.ts'
-import { under } from '../safe-bed.test-support.ts'
 
-const open = (app: App, options?: QueueSettingsOptions) =>
-  new QueueService(under('0.5', app)).open<number>('work', options)
+const open = (app: App, options?: QueueSettingsOptions) => new QueueService(app).open<number>('work', options)
 const numbers = (length: number) => Array.from({ length }, (_, i) => i)
 const jobs = (length: number) => numbers(length).map((data) => ({ data }))
 const counts = ({ store, world }: App) =>
@@ -22,14 +20,13 @@ const counts = ({ store, world }: App) =>
 const never = () => new Promise<never>(() => {})
 
 test.each([
-  ['0.5', {}, {}, true],
-  ['0.4', {}, {}, false],
-  ['0.5', {}, { prefetch: 0 }, false],
-  ['0.5', { attempts: 1 }, {}, false],
-  ['0.5', { concurrency: 50 }, {}, false],
-] as const)('with %s, a queue %j and a worker %j, claims grow: %s', (release, settings, options, grows) =>
+  [{}, {}, true],
+  [{}, { prefetch: 0 }, false],
+  [{ attempts: 1 }, {}, false],
+  [{ concurrency: 50 }, {}, false],
+] as const)('with a queue %j and a worker %j, claims grow: %s', (settings, options, grows) =>
   simulate(async (app) => {
-    const queue = new QueueService(under(release, app)).open<number>('work', settings)
+    const queue = new QueueService(app).open<number>('work', settings)
     await queue.addMany(jobs(100))
     const active = await new Promise<number>((resolve) => {
       queue.process(async ({ data }) => {

@@ -41,7 +41,7 @@ async function fleet(app: App, bed: Bed) {
       }
     }
     const store = overriding(own.store, { openJobs: async () => jobs })
-    return new QueueService({ ...own, store, ttl: '1m' }).open<string>('mail', { results: { most: 0 } })
+    return new QueueService({ ...own, store, ttl: '1m' }).open<string>('mail', { results: { max: 0 } })
   }
   const queue = open(app)
   await queue.add('first')

@@ -7,8 +7,6 @@ import type { Head } from './records.ts'
 export const idlePlaces = [undefined, 'unlisted', 'listed', 'newest'] as const
 /** A backlog is offered to this many workers. Each passes the rest on, so the number of active workers doubles. */
 export const maxOffers = 2
-/** Releases up to 0.3 make no offers. After one has written to a queue, its workers hear of all work for this long. */
-export const oldWriterMs = 300_000
 /** One commit looks at this many entries. */
 export const maxLooks = 4
 
@@ -19,21 +17,14 @@ export class IdleWorkers {
   readonly #draft: Draft
   readonly #head: Head
 
-  constructor(draft: Draft, head: Head, steadyMs: number) {
+  constructor(draft: Draft, head: Head) {
     this.#draft = draft
     this.#head = head
-    const { idle } = head
-    if (idle === undefined) return
-    if (idle.tick !== head.tick) {
-      this.mustWakeAll = idle.offUntilMs === undefined
-      idle.offUntilMs = steadyMs + oldWriterMs
-    } else if ((idle.offUntilMs ?? Infinity) <= steadyMs) idle.offUntilMs = undefined
   }
 
   /** Adds or removes a worker. */
   set(worker: string, isIdle: boolean): ClaimReply['idle'] {
     const idle = (this.#head.idle ??= { count: 0, tick: 0, newest: '', offered: '' })
-    if (idle.offUntilMs !== undefined) return undefined
     const wasIdle = idle.count > 0 && this.#draft.get(idleKey(worker)) !== undefined
     if (isIdle !== wasIdle) {
       this.#draft.set(idleKey(worker), isIdle ? '' : undefined)
@@ -47,7 +38,7 @@ export class IdleWorkers {
   offer(): void {
     const draft = this.#draft
     const { idle, counts } = this.#head
-    if (idle === undefined || idle.count === 0 || idle.offUntilMs !== undefined) return
+    if (idle === undefined || idle.count === 0) return
     const from = `${idle.offered}\0`
     const next = [
       ...draft.stored(idleKey(''), from, lastPlace, maxLooks),

@@ -84,7 +84,7 @@ export class QueueState {
     this.#headBefore = text ?? JSON.stringify(this.head)
     this.#tickBefore = this.head.tick
     this.lanes = new Lanes(this.draft, this.head, this.time.steadyMs)
-    this.idle = new IdleWorkers(this.draft, this.head, this.time.steadyMs)
+    this.idle = new IdleWorkers(this.draft, this.head)
     // For `finish`: the head, the events and two notices.
     room.writes -= 4
   }

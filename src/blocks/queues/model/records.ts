@@ -41,8 +41,8 @@ export interface Head {
   /** The `count` ended jobs up to `place` are all unique until `untilMs`, so a trim begins behind them. */
   readonly spared: { [State in EndedState]?: { place: string; count: number; untilMs: number } | undefined }
   eventParts: number
-  /** See `IdleWorkers`. Releases that make no offers leave `tick` behind the head's. */
-  idle?: { count: number; tick: number; newest: string; offered: string; offUntilMs?: number | undefined }
+  /** See `IdleWorkers`. The previous release makes no offers unless `tick` equals the head's. */
+  idle?: { count: number; tick: number; newest: string; offered: string }
   clock?: StoredClock | undefined
   /** Committed writes that their transaction had no room for; `null` deletes. Reads see them, and the next commit only makes them. */
   readonly deferred?: Readonly<Record<string, string | null>>

@@ -5,13 +5,11 @@ import type { ServedSession } from '../../../cluster/serving/client-session.ts'
 import type { OwnedRequest } from '../../../cluster/serving/session-access.ts'
 import { StoreHost } from '../../../cluster/store/store-host.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
-import { errorText } from '../../../core/base/error-text.ts'
 import { deleteKey, writtenAt } from '../../../core/block/key-operations.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { asAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { JobStep, JobStepReply } from '../../../core/contracts/job-store.ts'
 import type { Operation } from '../../../core/contracts/store.ts'
-import { bulkPeerVersion } from '../../../core/model/bulk-txn.ts'
 import { clientMutation, clientRange } from '../../../core/model/system-keys.ts'
 import type { StoreCommand } from '../../../core/model/types.ts'
 import { type CheckedStep, checkedStep } from '../adapters/store/checked-step.ts'
@@ -100,11 +98,6 @@ export class QueueDuty implements NodeDuty {
         'incompatible-peer',
         'queues cannot run on the leader of a Byzantine fault-tolerant group',
       )
-    try {
-      this.#cluster.membership.assertAllSpeak(bulkPeerVersion)
-    } catch (error) {
-      throw refusal('incompatible-peer', errorText(error))
-    }
   }
 
   #clockOf(host: StoreHost): LeaderClock {

@@ -118,8 +118,8 @@ function open(service: QueueService, name: string): Queue<number> {
   return service.open<number>(name, {
     perKey: name === 'rated' ? { rate: { max: rate.max, per: rate.perMs } } : { concurrency: 1 },
     attempts: 1_000,
-    backoff: { first: 20, most: 200 },
-    results: { most: 0 },
+    backoff: { first: 20, max: 200 },
+    results: { max: 0 },
   })
 }
 

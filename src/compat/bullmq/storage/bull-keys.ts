@@ -18,7 +18,7 @@ type Kind =
  *     limits/
  *     imported/QUEUE/ID              it came from this queue of BullMQ, where it may still be
  *
- * `old-layout.ts` describes the other kinds.
+ * `migrations/old-layout.ts` describes the other kinds.
  */
 export class BullKeys {
   readonly #prefix: ByteString

@@ -31,17 +31,9 @@ export interface BullFields {
   readonly opts: JobsOptions
   readonly parent?: (JobPlace & { readonly family?: string }) | undefined
   readonly scheduler?: string | undefined
-  /**
-   * True if the job keeps its position in the queue when it is retried or delayed. It is set for jobs added
-   * with `compatibility: '0.1'`.
-   */
-  readonly keepsPlace?: true | undefined
   /** Legacy layout only: true if the job has children listed under `pending/`. */
   readonly hasChildren?: true | undefined
-  /**
-   * In the storage format of earlier releases: the message with which the next worker fails the job.
-   * `deferredFailure` replaces it.
-   */
+  /** Legacy layout only: the message with which the next worker fails the job. */
   readonly failure?: string | undefined
 }
 
@@ -211,8 +203,7 @@ export class Entry implements JobPlace {
   /** Moves the job to the waiting state, at the front of the queue if `isFirst` is true. */
   toWaiting(isFirst = this.bull.opts.lifo === true && this.priority === 0): this {
     this.tell('waiting', this.stored === undefined ? {} : { prev: this.bullState })
-    const isReturning = this.stored?.state === 'active' && this.#keepsPlace
-    return this.set({ state: 'waiting', place: isFirst ? 'front' : isReturning ? undefined : 'back' })
+    return this.set({ state: 'waiting', place: isFirst ? 'front' : 'back' })
   }
 
   /** Delays the job by `delayMs`, or, if that is omitted, until `dueMs` on the engine's clock. */
@@ -220,12 +211,7 @@ export class Entry implements JobPlace {
     if (this.stored !== undefined) this.note.delay = delayMs ?? 0
     this.tell('delayed', { delay: dueMs })
     this.set(delayMs === undefined ? { atMs: Math.ceil(dueMs) } : { delayMs: Math.ceil(delayMs) })
-    return this.set({ state: 'delayed', place: this.#keepsPlace ? undefined : 'back-when-due' })
-  }
-
-  /** A job follows the rules under which it was added. */
-  get #keepsPlace(): boolean {
-    return this.bull.keepsPlace === true || this.bull.layout === undefined
+    return this.set({ state: 'delayed', place: 'back-when-due' })
   }
 
   /** Returns the request that adds this job. */

@@ -1,4 +1,3 @@
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import { textFromBytes } from '../../../core/base/bytes.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
 import type { EditOptions } from './editor.ts'
@@ -13,20 +12,15 @@ export async function addLog(
   options?: EditOptions,
 ): Promise<number> {
   const key = data.keys.of('logs', id, data.ids.v7())
-  await data
-    .editJob(
-      id,
-      'addLog',
-      (entry, edit) => {
-        entry.set().note.hasLogs = true
-        edit.apply({ op: 'put', key, value: Buffer.from(String(row)) })
-      },
-      options,
-    )
-    .catch(async (error: unknown) => {
-      // The row is dropped: nothing would ever remove it.
-      if (!keeps(data.world, 'bullmq-log') || (await data.find(id)) !== undefined) throw error
-    })
+  await data.editJob(
+    id,
+    'addLog',
+    (entry, edit) => {
+      entry.set().note.hasLogs = true
+      edit.apply({ op: 'put', key, value: Buffer.from(String(row)) })
+    },
+    options,
+  )
   const { count } = await data.link.store.range({ ...data.keys.range('logs', id), countOnly: true })
   if (!keep || count <= keep) return count
   await trimLogs(data, id, keep)

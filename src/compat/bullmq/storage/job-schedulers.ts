@@ -35,7 +35,7 @@ export interface Scheduler extends NewJob {
   readonly repeat: Repeat
   readonly nextMs: number
   readonly iterations: number
-  /** UTC for a scheduler that version 0.1.0 made. Applications upsert at each start, and its times must not shift. */
+  /** The time zone of a pattern without `tz`, if not the local one. Applications upsert at each start, and its times must not shift. */
   readonly defaultTz?: string | undefined
 }
 

@@ -12,7 +12,6 @@ export interface NewJob extends JobPlace {
   /** It waits for so many children, which follow it. */
   readonly children?: number | undefined
   readonly scheduler?: string | undefined
-  readonly keepsPlace?: true | undefined
 }
 
 export function newEntry(job: NewJob, nowMs: number): Entry {
@@ -25,7 +24,7 @@ export function newEntry(job: NewJob, nowMs: number): Entry {
 }
 
 /** The native fields let native workers and the console handle the job too. */
-export function headerOf({ name, opts, scheduler, keepsPlace }: NewJob, nowMs: number): BullHeader {
+export function headerOf({ name, opts, scheduler }: NewJob, nowMs: number): BullHeader {
   const atMs = opts.timestamp || nowMs
   const delayMs = Number(opts.delay)
   const backoff = backoffOf(opts)
@@ -40,6 +39,6 @@ export function headerOf({ name, opts, scheduler, keepsPlace }: NewJob, nowMs: n
     backoff: { minMs, maxMs: backoff?.type === 'exponential' ? Math.max(minMs, 3_600_000) : minMs },
     // A trace through all the jobs of a scheduler would never end.
     traceparent: scheduler === undefined ? currentTraceparent() : undefined,
-    bullmq: { layout: 2, opts, scheduler, keepsPlace },
+    bullmq: { layout: 2, opts, scheduler },
   }
 }

@@ -1,4 +1,3 @@
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import { detached } from '../../../core/base/async-context.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { keySegment } from '../../../core/block/names.ts'
@@ -12,13 +11,13 @@ import { assertFits } from '../../../blocks/queues/job-record.ts'
 import type { QueueLink } from '../../../blocks/queues/queue-link.ts'
 import { QueueService, type QueueWorks } from '../../../blocks/queues/queue-service.ts'
 import { jobErrors } from '../errors.ts'
+import { convertOldLayout } from '../migrations/old-layout.ts'
 import { BullKeys } from './bull-keys.ts'
 import type { Edit } from './edit.ts'
 import { type EditOptions, Editor } from './editor.ts'
 import { Entry } from './entry.ts'
 import type { Hold } from './hold.ts'
 import { JobTrims } from './job-trims.ts'
-import { convertOldLayout } from './old-layout.ts'
 
 const known = new WeakMap<Althing, Map<string, QueueData>>()
 const knownMax = 1_000
@@ -33,9 +32,6 @@ export class QueueData {
   readonly keys: BullKeys
   readonly editor: Editor
   readonly ids: Uuids
-  readonly hasUuids: boolean
-  readonly hasNativeSchedulers: boolean
-  readonly keepsPlaces: boolean
   readonly trims = { completed: new JobTrims(this, 'completed'), failed: new JobTrims(this, 'dead') }
   /** The active jobs of this process's workers, by id. */
   readonly holds = new Map<string, Hold>()
@@ -59,9 +55,6 @@ export class QueueData {
     this.keys = new BullKeys(name)
     this.editor = new Editor(this.link)
     this.ids = new Uuids(this.world)
-    this.hasUuids = keeps(this.world, 'bullmq-ids')
-    this.hasNativeSchedulers = keeps(this.world, 'bullmq-schedulers')
-    this.keepsPlaces = keeps(this.world, 'bullmq-order')
   }
 
   /**

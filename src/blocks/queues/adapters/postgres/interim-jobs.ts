@@ -55,7 +55,6 @@ class InterimJobs implements SqlJobStore {
   readonly isAbsent: JobStore['isAbsent'] = (queue, id) => this.#keys.isAbsent(queue, id)
   readonly sql: SqlJobs = {
     add: async (...given) => await (await this.#sql()).add(...given),
-    canJoin: (given) => this.#lookIfChanged().then(() => this.#tables?.sql.canJoin?.(given)),
     bodyOf: async (...given) => await (await this.#sql()).bodyOf?.(...given),
     has: async (...given) => await (await this.#sql()).has?.(...given),
     readKey: async (...given) => await (await this.#sql()).readKey(...given),

@@ -1,4 +1,4 @@
-import { functions, type MigrationSeries, releaseMark } from '../../../../engines/postgres/migration-sql.ts'
+import { functions, type MigrationSeries } from '../../../../engines/postgres/migration-sql.ts'
 import { hasFunction, hasRelation } from '../../../../engines/postgres/sql/catalog.ts'
 import { commitTriggers } from '../../../../engines/postgres/sql/commit-triggers.ts'
 import { sequenceCatchUp } from '../../../../engines/postgres/sql/sequence-catch-up.ts'
@@ -22,18 +22,15 @@ import { staging } from './sql/staging.ts'
 import { storeKeys } from './sql/store-keys.ts'
 import { tables, terms } from './sql/tables.ts'
 
-/** Without a comment, 0.3 and 0.4 would install their own versions of these. */
+/** An upgraded schema has these comments, and a new one must equal it. */
 const comments = ['apply_steps', 'save_queue', 'pick_in_turns', 'record_lanes'].map(
   (name) => `comment on function ${name} is 'Has a shortcut for lone jobs';`,
 )
-/** 0.2 left none. */
-const releaseMarks = ['migrations', 'job_migrations'].map(releaseMark)
 const parts = (schema: string, marks: Marks) => [
   ...[terms, bookkeeping, changing, claiming(marks), offers, running(marks), staging],
   ...[checkStagedEnd, reading].map((part) => part(marks)),
   ...[runJobs, plainCalls, singleAdd, storeKeys].map((part) => part(schema, marks)),
   ...comments,
-  ...releaseMarks,
 ]
 
 const recorded = (marks: Marks) => [

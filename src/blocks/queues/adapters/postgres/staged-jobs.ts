@@ -66,15 +66,6 @@ export class StagedJobs implements SqlJobs {
     return (await this.bodyOf(transaction, queue, id)) !== undefined
   }
 
-  async canJoin(transaction: SqlTransaction): Promise<boolean> {
-    const { schema } = this.#calls
-    const mayWrite = `(select has_table_privilege(to_regclass($1::text || '.job_staged'), 'insert') from pg_namespace
-      where oid = to_regnamespace($1::text) and has_schema_privilege(oid, 'usage') and current_setting('transaction_read_only') = 'off')::text`
-    if ((await this.#select(transaction, mayWrite, schema)) !== 'true') return false
-    const isForeign = `exists (select from ${schema}.job_store where id::text <> $1::text)::text`
-    return (await this.#select(transaction, isForeign, this.#store)) === 'false'
-  }
-
   async #stage(
     transaction: SqlTransaction,
     queue: string,

@@ -120,7 +120,7 @@ export class RedisJobs implements JobStore {
     }
   }
 
-  /** Reads once an end is announced. Older releases announce none, so beside them it reads after each event. */
+  /** Reads once an end is announced. */
   async *#end(queue: string, id: string, after?: string, signal?: AbortSignal): AsyncIterable<JobEventBatch> {
     let woken = createDeferred<void>()
     let wasAnnounced = after !== undefined
@@ -136,13 +136,7 @@ export class RedisJobs implements JobStore {
         woken = createDeferred()
         const query = { id, from, wasAnnounced }
         wasAnnounced = false
-        const [announces, newest, forgotten, found] = await this.#insist<[number, ...RawEvents]>(
-          'ending',
-          queue,
-          query,
-          signal,
-        )
-        if (announces === 0) stops[2] ??= listen('events', true)
+        const [newest, forgotten, found] = await this.#insist<RawEvents>('ending', queue, query, signal)
         if (isFirst) yield { kind: 'watching', position: after ?? `${newest + 1}-0` }
         if (found !== undefined) yield { kind: 'events', events: eventsOf(...found) }
         else if (from <= forgotten) yield { kind: 'missed', position: `${forgotten + 1}-0` }

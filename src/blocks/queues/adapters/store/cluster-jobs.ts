@@ -21,7 +21,7 @@ export function openClusterJobs(client: ClientParts, store: Store, pool: Endpoin
   return new StoreJobs(store, client.world, new LeaderEvaluator(client, pool, own))
 }
 
-/** Sends steps to the leader. While a member runs an older release, it evaluates them here, on the same keys. */
+/** Sends steps to the leader. If the leader refuses to run them, it evaluates them here, on the same keys. */
 class LeaderEvaluator implements Evaluator {
   readonly clock: Evaluator['clock']
   readonly read: Evaluator['read']

@@ -1,10 +1,6 @@
 import { expect, test } from 'vitest'
 import { hourMs, idsOf, Scene } from '../../../../../test/conformance/jobs/scene.ts'
-import {
-  eventually,
-  GrowingCluster,
-  greetingAs,
-} from '../../../../cluster/node/growing-cluster.test-support.ts'
+import { eventually, GrowingCluster } from '../../../../cluster/node/growing-cluster.test-support.ts'
 import type { ClusterNode } from '../../../../cluster/node/cluster-node.ts'
 import { prefixRange } from '../../../../core/base/bytes.ts'
 import { putJson } from '../../../../core/block/key-operations.ts'
@@ -57,22 +53,6 @@ test('a leader forgets old receipts', { tags: 'long' }, () =>
   }),
 )
 
-test('no bulk transaction is made until every member can apply it', async () => {
-  let isOld = true
-  const cluster = new GrowingCluster(2, 3, {}, (_, world) => (isOld ? greetingAs(4, world) : world))
-  await cluster.client(async (world) => {
-    const s = onEngine(cluster.store(world), world)
-    const bulk = { commands: [s.adding(...many(200))], isAtomic: true }
-    expect(await s.add(...many(200))).toHaveLength(200)
-    expect(await s.step(bulk)).toMatchObject({ error: { code: 'too-large', outcome: 'none' } })
-    isOld = false
-    for (const id of [1, 2, 3]) cluster.processOf(id).restart()
-    await sleep(world, 5_000)
-    expect((await s.step(bulk)).refused).toBeUndefined()
-    expect(await s.claimed(500)).toHaveLength(400)
-  })
-})
-
 test('the largest atomic step survives a restart', { tags: 'long' }, async () => {
   const cluster = new GrowingCluster(3)
   await cluster.client(async (world) => {
@@ -95,8 +75,8 @@ test("a leader runs steps with the caller's permissions", async () => {
       ['/althing/queues/q/', ['read', 'write']],
       ['/althing/queues/seen/', ['read']],
       ['/althing/queues/fed/jobs/', ['read', 'write']],
-      ['/althing/queues/fed/done/', ['read']],
-      ['/althing/queues/fed/dead/', ['read', 'write']],
+      ['/althing/queues/fed/', ['read']],
+      ['/althing/queues/blind/jobs/', ['read', 'write']],
       ['mine/', ['read', 'write']],
     ] as const)
       await cluster.operate(world, 'access.role.grant', {
@@ -108,7 +88,7 @@ test("a leader runs steps with the caller's permissions", async () => {
     await cluster.operate(world, 'access.role.add', { name: 'w' })
     await cluster.operate(world, 'access.role.grant', {
       name: 'w',
-      grant: { rights: ['read', 'write', 'lease'], ...prefixRange('/althing/queues/fed/') },
+      grant: { rights: ['read', 'write', 'lease'], ...prefixRange('/althing/queues/') },
     })
     await cluster.operate(world, 'access.user.add', { name: 'w', roles: ['w'] })
     const worker = await cluster.operate(world, 'access.token.create', { user: 'w' })
@@ -129,7 +109,7 @@ test("a leader runs steps with the caller's permissions", async () => {
       await expect(call()).rejects.toMatchObject({ code: 'permission-denied' })
     expect(await writing('mine/a')).toMatchObject({ replies: [{ ids: ['1'] }] })
 
-    // A producer needs no more than in version 0.1.0.
+    // A role that may write only `jobs/` still adds jobs.
     await using producers = new QueueService({ world, store, accept: [] })
     await using workers = new QueueService({ world, store: storeOf(worker['token']), accept: [] })
     await expect(producers.open('seen').add(1)).rejects.toMatchObject({ code: 'permission-denied' })
@@ -141,16 +121,29 @@ test("a leader runs steps with the caller's permissions", async () => {
     expect((await fed.add(3, { id: 'a' })).isNew).toBe(false)
 
     await using others = new QueueService({ world, store, accept: [] })
-    const bounded = others.open<number>('fed', { jobsMax: 1, waitTimeout: '100ms' })
+    const bounded = others.open<number>('fed', { maxJobs: 1, waitTimeout: '100ms' })
     const writes = await bounded.writes(4)
     await store.txn({ compare: writes.compare, then: [...writes.then, putJson('mine/b', 1)] })
     expect(await bounded.result(writes.id)).toBe(8)
     expect((await store.txn(await bounded.writes(5, { id: 'a' }))).succeeded).toBe(false)
     await using third = new QueueService({ world, store, accept: [] })
-    const late = third.open<number>('fed', { jobsMax: 1, waitTimeout: '100ms' })
+    const late = third.open<number>('fed', { maxJobs: 1, waitTimeout: '100ms' })
     await late.add(6, { delay: '1h' })
     await sleep(world, 2_000)
     await expect(late.add(7)).rejects.toMatchObject({ code: 'overloaded' })
+
+    // Without permission to read the queue, it cannot see results, but each id still runs once.
+    const blind = producers.open<number>('blind', { maxJobs: 3, waitTimeout: '100ms' })
+    const added = await blind.addMany([{ data: 1, id: 'z' }, { data: 2 }, { data: 3, id: 'z' }])
+    expect(added.map(({ isNew }) => isNew)).toEqual([true, true, false])
+    await expect(blind.addMany([{ data: 0 }, { data: 0 }])).rejects.toMatchObject({ code: 'overloaded' })
+    await expect(blind.result('z')).rejects.toMatchObject({ code: 'permission-denied' })
+    const ran: number[] = []
+    workers.open<number>('blind').process(({ data }) => ran.push(data))
+    await workers.open('blind').drained()
+    await blind.addMany([{ data: 4, id: 'z' }, { data: 5 }])
+    await sleep(world, 1_000)
+    expect(ran).toEqual([1, 2, 5])
   })
 })
 

@@ -1,4 +1,5 @@
-// Addressed notifications. Each queue has channels of its own, beside the common one that releases up to 0.3 hear.
+// Addressed notifications. Each queue has channels of its own, beside the common one. A client
+// hears that one if the schema had no offers when it connected.
 import { entrySettings } from '../../../../../engines/postgres/sql/block-terms.ts'
 import { maxOffers } from '../../../model/idle-workers.ts'
 import { queuesPrefix } from '../../../queue-keys.ts'

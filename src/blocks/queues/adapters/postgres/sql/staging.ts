@@ -52,7 +52,7 @@ begin
       values (v_queue, v_path, v_writer, v_entries->(c.ordinality::int - 1) || jsonb_build_object('atMs', moment_of(c."atMs", c."delayMs", v_now)));
     v_reply := v_reply || 't';
   end loop;
-  -- NOTIFY holds a server-wide lock through the commit, so producers announce their jobs afterwards. Those of 0.3 do not.
+  -- NOTIFY holds a server-wide lock through the commit, so producers announce their jobs afterwards. Others cannot.
   if p_request ? 'announces' then return v_reply; end if;
   perform pg_notify(${common}, v_queue), notify_queue(v_queue, 'all', v_queue), notify_queue(v_queue, 'workers', v_queue);
   return v_reply;

@@ -13,7 +13,7 @@ export const queueOfKey = (key: string): string | undefined => jobKeyPattern.exe
 /** `jobKeyPattern` for a key in hexadecimal, where 2f is the slash. */
 const hexPattern = `^${hexOf(queuesPrefix)}([^2].|2[^f])+(${hexOf('/job/')}|${hexOf('/fence/')})`
 
-/** Teaches the store's functions these keys. For all other keys they do as before, so older programs notice nothing. */
+/** Teaches the store's functions these keys. All other keys are unaffected. */
 export const storeKeys = (schema: string): string => `
 create function job_key(p_key bytea) returns setof keys language plpgsql stable rows 1 ${entrySettings} as $$
 declare

@@ -44,7 +44,7 @@ local function setText(q, name, text, bytes)
   return #text
 end
 
--- Earlier releases remove jobs but not their ids. Once a call, this checks a sample if there are more ids than jobs.
+-- A stored index may still have the ids of removed jobs. Once a call, this checks a sample if there are more ids than jobs.
 local function indexId(q, id, isIn)
   if not (${isChosenId('q.name', 'id')}) then return end
   if not isIn and not q.writes.ids and call('ZCARD', q.prefix .. 'ids') > call('HLEN', q.prefix .. 'jobs') then

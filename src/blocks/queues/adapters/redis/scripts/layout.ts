@@ -51,7 +51,7 @@ local function queueOf(name)
     limits = '{}', limitsVersion = 0, heldUntil = 0, starts = { 0 }, spared = {}, eventBytes = 0, forgotten = 0,
   }
   queues[name] = { name = name, prefix = prefix, head = head, isNew = not stored, limits = head.limits == '{}' and {} or cjson.decode(head.limits),
-    jobs = {}, keys = {}, touched = {}, writes = {}, events = {}, ended = {}, hasOldWriter = head.stamp == head.lastEntry }
+    jobs = {}, keys = {}, touched = {}, writes = {}, events = {}, ended = {} }
   return queues[name]
 end
 

@@ -1,4 +1,4 @@
-import { maxOffers, oldWriterMs } from '../../../model/idle-workers.ts'
+import { maxOffers } from '../../../model/idle-workers.ts'
 import { queuesPrefix } from '../../../queue-keys.ts'
 
 /**
@@ -8,20 +8,8 @@ import { queuesPrefix } from '../../../queue-keys.ts'
  *     offers          `taken`, for workers that do not hear `notices`
  *     ends/ID         the job has ended
  *     ends            has a subscriber while any of those has
- *
- * Releases up to 0.3 publish on none of them. They leave `stamp` equal to `lastEntry`, and later ones never do.
  */
 export const offers = String.raw`
-local function noteOldWriter(q)
-  if not q.hasOldWriter then return end
-  if (q.head.oldUntil or 0) <= now then
-    redis.pcall('PUBLISH', q.prefix .. 'offers', '')
-    redis.pcall('PUBLISH', q.prefix .. 'ends', '')
-  end
-  q.head.oldUntil, q.head.idle = now + ${oldWriterMs}, nil
-  nextStamp(q)
-end
-
 local function offerWork(q)
   local idle, left = q.head.idle, max(1, min(${maxOffers}, q.head.counts[stateCodes.waiting]))
   while left > 0 and idle[1] do
@@ -43,7 +31,7 @@ end
 /** Defines `setIdle`, which returns an index of `idlePlaces`. */
 export const idling = String.raw`
 local function setIdle(q, worker, isIdle)
-  if q.isNew or q.hasOldWriter or (q.head.oldUntil or 0) > now then return 0 end
+  if q.isNew then return 0 end
   local idle, index = q.head.idle or {}, nil
   for i = 1, #idle do
     if idle[i] == worker then index = i end

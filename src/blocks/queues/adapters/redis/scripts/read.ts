@@ -82,7 +82,7 @@ function reads.status(q)
     { now, head.prioritized, head.isPaused and 1 or 0, heldUntil(q) - now, head.number, head.token } }
 end
 
--- It passes over the ids of jobs that an earlier release has removed.
+-- A stored index may still have the ids of removed jobs.
 function reads.ids(q, query)
   local ids = {}
   for _, id in ipairs(members(q, 'ids', '[' .. query.prefix, '(' .. query.prefix .. '\255', '1000')) do
@@ -118,11 +118,10 @@ local function endIn(events, id)
   end
 end
 
--- The newest end of one job. -> { whether ends are announced, then as reads.events }
+-- The newest end of one job. -> as reads.events
 function reads.ending(q, query)
-  readClock()
   local newest, job = q.head.lastEntry or 0, jobAt(q, query.id)
-  local answer = { (q.hasOldWriter or (q.head.oldUntil or 0) > now) and 0 or 1, newest, q.head.forgotten }
+  local answer = { newest, q.head.forgotten }
   if job and not ended[job.state] and not query.wasAnnounced then return answer end
   while newest >= query.from do
     local entries = call('XREVRANGE', q.prefix .. 'events', digits(newest), digits(query.from), 'COUNT', '16')
@@ -130,7 +129,7 @@ function reads.ending(q, query)
     for _, entry in ipairs(entries) do
       newest = tonumber(sub(entry[1], 1, -3)) - 1
       local event = endIn(entry[2][2], query.id)
-      answer[4] = event and { newest + 1, event }
+      answer[3] = event and { newest + 1, event }
       if event then return answer end
     end
   end

@@ -105,6 +105,7 @@ local function storeEvents(q)
   end
   head.eventBytes, head.lastEntry = head.eventBytes + #entry, nextStamp(q)
   call('XADD', key, digits(head.lastEntry) .. '-0', '', entry)
+  -- The previous release makes no offers while these two are equal.
   head.stamp = head.stamp + 1
   redis.pcall('PUBLISH', key, '')
   if q.ended[1] then announceEnds(q) end
@@ -112,7 +113,6 @@ end
 
 local function storeQueue(q)
   settleKeys(q)
-  noteOldWriter(q)
   if q.isTaken then
     redis.pcall('PUBLISH', q.prefix .. 'notices', 'taken')
     redis.pcall('PUBLISH', q.prefix .. 'offers', '')

@@ -1,9 +1,9 @@
 /**
- * Converts what version 0.1.0 stored, and what its processes still write during a rolling upgrade. Every step is atomic.
+ * Converts what release 0.1 stored. Every step is atomic.
  *
  *     ended/ID, order/TIME/ID   become a completed job
  *     parents/ID                becomes a blocked job, and `waits/ID` until it starts
- *     pending/PARENT/CHILD      stays until the child ends, since old workers delete it too
+ *     pending/PARENT/CHILD      stays until the child ends
  *     a repeat of the queue     becomes a scheduler
  */
 import { type KeySpan, textFromBytes } from '../../../core/base/bytes.ts'
@@ -11,16 +11,14 @@ import { readKeys, writtenAt } from '../../../core/block/key-operations.ts'
 import { keysIn } from '../../../core/block/range-pages.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import { bodyOf, headerOf } from '../../../blocks/queues/job-record.ts'
-import { lastName } from './bull-keys.ts'
-import type { Edit } from './edit.ts'
-import { type BullHeader, Entry } from './entry.ts'
-import { erase } from './erase.ts'
-import { childFailed, childrenOf, releaseIfReady } from './job-family.ts'
-import { editEach } from './job-lists.ts'
-import { schedule } from './job-schedulers.ts'
-import { schedulerOfRepeat } from './native-schedulers.ts'
-import { newEntry } from './new-job.ts'
-import type { QueueData } from './queue-data.ts'
+import { lastName } from '../storage/bull-keys.ts'
+import type { Edit } from '../storage/edit.ts'
+import { type BullHeader, Entry } from '../storage/entry.ts'
+import { erase } from '../storage/erase.ts'
+import { childFailed, childrenOf, releaseIfReady } from '../storage/job-family.ts'
+import { editEach } from '../storage/job-lists.ts'
+import type { QueueData } from '../storage/queue-data.ts'
+import { convertRepeat } from './native-schedulers.ts'
 
 interface OldEnded {
   readonly header: BullHeader
@@ -35,10 +33,9 @@ interface OldEnded {
 type Convert = (data: QueueData, edit: Edit, kv: KeyValue) => Promise<boolean>
 
 export async function convertOldLayout(data: QueueData): Promise<void> {
-  const { works, link, keys } = data
-  await works.links.jobs.upgrade(link.queue)
+  const { link, keys } = data
   await Promise.all([
-    data.hasNativeSchedulers ? undefined : convertAll(data, link.keys.range('repeats'), convertRepeat),
+    convertAll(data, link.keys.range('repeats'), convertRepeat),
     convertAll(data, keys.range('parents'), convertParent),
     convertAll(data, keys.range('ended'), convertEnded),
   ])
@@ -92,7 +89,7 @@ async function convertAll(data: QueueData, range: KeySpan, convert: Convert): Pr
 const convertEnded: Convert = async ({ name: queue, keys }, edit, { key, value }) => {
   const { header, attemptsMade, progress, returnvalue, processedOn, finishedOn } = headerOf<OldEnded>(value)
   const entry = new Entry({ queue, id: lastName(key) }, header, textFromBytes(bodyOf(value)))
-  // The end of an old worker's last job may not have been moved yet.
+  // A new job has taken the id.
   if ((await edit.job(entry))?.hasEnded === false) return false
   Object.assign(entry.note, { progress, result: returnvalue, processedOn })
   edit.include(
@@ -112,19 +109,5 @@ const convertParent: Convert = async ({ name: queue, keys }, edit, { key, value 
   if ((await edit.job(entry))?.isBare === false) return true
   edit.include(entry.set({ state: 'blocked', priority: entry.header.priority }))
   edit.write(keys.of('waits', entry.id), true)
-  return true
-}
-
-const convertRepeat: Convert = async ({ name: queue, keys }, edit, kv) => {
-  const scheduler = schedulerOfRepeat(queue, kv)
-  if (scheduler === undefined) return false
-  if (
-    scheduler.nextMs === Infinity ||
-    (await edit.read(keys.of('schedulers', lastName(kv.key)))) !== undefined
-  )
-    return true
-  const { pattern, every, tz = 'UTC' } = scheduler.repeat
-  const next = schedule(edit, { ...scheduler, repeat: { pattern, every, tz: pattern && tz } })
-  if ((await edit.job(next)) === undefined) edit.include(newEntry(next, edit.nowMs))
   return true
 }

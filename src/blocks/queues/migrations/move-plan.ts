@@ -1,0 +1,81 @@
+import { deleteKey } from '../../../core/block/key-operations.ts'
+import type { JobChange, JobToAdd, StoredJob } from '../../../core/contracts/job-store.ts'
+import type { Operation } from '../../../core/contracts/store.ts'
+import { resultJson } from '../../../core/contracts/values.ts'
+import { additionOf } from '../job-addition.ts'
+import { cancellation, endNotice, hasEnded, isReplaceable, resultEvent } from '../job-end.ts'
+import { headerIn, noteOf, noteText } from '../job-record.ts'
+import type { QueueKeys } from '../queue-keys.ts'
+import type { QueueLink } from '../queue-link.ts'
+import { isCopy, jobOf, type OldEntry } from './dispatched-records.ts'
+
+/** The writes that commit together with the deletion of an entry. */
+export interface Move {
+  readonly add?: JobToAdd
+  readonly change?: JobChange
+  readonly writes?: readonly Operation[] | undefined
+}
+
+/** `current` is the job that the queue already has under the entry's id. */
+export function moveOf(
+  link: QueueLink,
+  entry: OldEntry,
+  current: StoredJob | undefined,
+  nowMs: number,
+): Move {
+  const found = jobOf(entry, nowMs)
+  const job = found?.state === 'active' ? orphaned(found) : found
+  const isOpen = current !== undefined && !hasEnded(current)
+  if (entry.standIn !== undefined) return isOpen ? filledStandIn(link.keys, current, job) : {}
+  if (job === undefined || isCopy(entry)) return {}
+  if (isOpen && job.state === 'cancelled') {
+    const { change, txn } = cancellation(link, current)
+    return { change, writes: txn?.then }
+  }
+  if (current !== undefined && !isReplaceable(current, nowMs)) return {}
+  return addition(link.keys, entry, job, nowMs)
+}
+
+/** Its worker is gone. The worker that claims it next knows whether it has an attempt left. */
+function orphaned(job: StoredJob): StoredJob {
+  const losses = (noteOf(job).losses ?? 0) + 1
+  const failure = {
+    reason: 'worker-lost',
+    message: 'its worker stopped or lost its lease',
+    worker: job.worker,
+  } as const
+  const isUncounted = losses <= (headerIn(job.body).lossesMax ?? 0)
+  return { ...job, attempts: job.attempts - Number(isUncounted), note: noteText({ failure, losses }) }
+}
+
+function addition(keys: QueueKeys, entry: OldEntry, job: StoredJob, nowMs: number): Move {
+  const { id, key, priority } = job
+  const uniqueForMs = Math.max(0, Math.ceil(job.uniqueUntilMs - nowMs))
+  const add = { id, key, priority, uniqueForMs, replacesEnded: true, ...fieldsOf(job) }
+  if (hasEnded(job) || job.attempts > 0 || entry.tries !== undefined) return { add }
+  const { job: first, then } = additionOf(keys, id, job.body, nowMs, false)
+  return {
+    add: first.state === 'blocked' ? { ...first, replacesEnded: true } : add,
+    writes: job.uniqueUntilMs > 0 ? [...then, deleteKey(keys.of('reuse', id))] : then,
+  }
+}
+
+/** Without a job, its worker has completed it and kept no result. */
+function filledStandIn(keys: QueueKeys, standIn: StoredJob, job: StoredJob | undefined): Move {
+  const same = { id: standIn.id, ifVersion: standIn.version, ifDelivery: standIn.delivery || undefined }
+  const { dependents } = noteOf(standIn)
+  if (job !== undefined && !hasEnded(job))
+    return { change: { ...same, ...fieldsOf(job), note: noteText({ ...noteOf(job), dependents }) } }
+  const fields = job === undefined ? ({ state: 'completed', body: '', note: '' } as const) : fieldsOf(job)
+  const event = resultEvent(resultJson('result', job && noteOf(job).result))
+  return {
+    change: { ...same, ...fields, event },
+    writes:
+      dependents === undefined ? [] : endNotice(keys, same.id, dependents, fields.state === 'completed'),
+  }
+}
+
+function fieldsOf(job: StoredJob): Pick<JobToAdd, 'state' | 'atMs' | 'attempts' | 'body' | 'note'> {
+  const { state, atMs, attempts, body, note } = job
+  return { state: state === 'active' ? 'waiting' : state, atMs: atMs || undefined, attempts, body, note }
+}

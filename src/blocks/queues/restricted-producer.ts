@@ -1,0 +1,39 @@
+// A role may be allowed to write only a queue's `jobs/`. It then puts each job there, and a process with wider
+// permissions moves it in. That move drops a job whose id is taken.
+import { isAbsent } from '../../core/block/key-operations.ts'
+import { ifError } from '../../core/contracts/errors.ts'
+import { writeTxn } from '../../core/contracts/fenced-txn.ts'
+import type { CallOptions, WriteOptions } from '../../core/contracts/store.ts'
+import type { Writes } from './inbox.ts'
+import type { Addition } from './job-addition.ts'
+import { isReplaceable } from './job-end.ts'
+import type { QueueLink } from './queue-link.ts'
+
+/** Without it, processes of the previous release would add their own jobs under `jobs/` too. JSON parsers skip it. */
+const recordMark = ' '
+
+/** For a transaction of the store. It fails if the id is taken, as far as the role can see. */
+export async function restrictedWrites(
+  link: QueueLink,
+  { job }: Addition,
+  call?: CallOptions,
+): Promise<Writes> {
+  const key = link.keys.of('jobs', job.id)
+  const then = [{ op: 'put', key, value: Buffer.from(recordMark + job.body) } as const]
+  if (job.uniqueForMs === undefined) return { compare: [], then }
+  const known = await link.get(job.id, call).catch(ifError('permission-denied'))
+  const isTaken = known !== undefined && !isReplaceable(known, link.world.clock.wallMs())
+  // No key has a negative version.
+  return { compare: [isTaken ? { target: 'version', key, op: '<', value: 0 } : isAbsent(key)], then }
+}
+
+/** Returns false if the id is taken. */
+export async function addRestricted(
+  link: QueueLink,
+  addition: Addition,
+  options: WriteOptions,
+): Promise<boolean> {
+  const { signal, timeoutMs } = options
+  const writes = await restrictedWrites(link, addition, { signal, timeoutMs })
+  return (await writeTxn(link.store, writes, options)).succeeded
+}
