@@ -19,8 +19,7 @@ test.each([false, true])('an erased actor leaves no result, and repeats no call 
     const parts = { ...app, openHome: async () => home }
     const counters = openCounters(parts, { run: (_, text) => text, partitions: 1 })
     await counters.host()
-    const say = (id: string, key: number, text: string) =>
-      counters.call(id, 'run', text, { key: `${key}`, keepKey: true })
+    const say = (id: string, key: number, text: string) => counters.call(id, 'run', text, { key: `${key}` })
     for (let key = 0; key < 40; key++) {
       if (key === 3 && isSpread) await counters.setHomes(['other'])
       await Promise.all([

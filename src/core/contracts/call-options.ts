@@ -56,13 +56,7 @@ function refuseUnknown(options: object, known: readonly string[], shown: readonl
   const field = typeof options === 'object' ? unknownIn(options, known) : undefined
   if (field === undefined) throw invalidArgument('options', options, 'an object')
   if (field === 'fence') refuseFence(options)
-  const names = [...new Set(shown.map(currentName))]
+  const names = [...new Set(shown)]
   const text = `${field} is not an option; the options are ${names.join(', ')}${didYouMean(field, names)}`
   throw refusal('invalid-argument', text, { field })
-}
-
-/** Limits are checked under their older names: `jobsMax` stands for `maxJobs`. */
-function currentName(name: string): string {
-  if (name === 'most') return 'max'
-  return name.replace(/^(.)(.*)Max$/, (_, first: string, rest: string) => `max${first.toUpperCase()}${rest}`)
 }

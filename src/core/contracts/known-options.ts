@@ -12,14 +12,6 @@ export function assertKnownOptions(options: object, known: readonly string[]): v
   if (field !== undefined) throw refusal('invalid-argument', textOf(field, known), { field })
 }
 
-/** For calls that were released without this check: programs that pass more keep working. Warns once of each name, but refuses a `fence`. */
-export function warnOfUnknownOptions(options: object, known: readonly string[]): void {
-  const field = typeof options === 'object' ? unknownIn(options, known) : `a bare ${typeof options}`
-  if (field === undefined) return
-  if (!known.includes('fence')) refuseFence(options)
-  warnOnce('ALTHING_UNKNOWN_OPTION', field, textOf(field, known))
-}
-
 /** Reads the option `replace` of a definition. Throws `invalid-argument`. */
 export function replaces(options: { readonly replace?: boolean }): boolean {
   const replace = options?.replace ?? false

@@ -25,8 +25,6 @@ export interface SqlJobs {
   has?(transaction: SqlTransaction, queue: string, id: string): Promise<boolean | undefined>
   /** The body of the job that `has` sees. */
   bodyOf?(transaction: SqlTransaction, queue: string, id: string): Promise<string | undefined>
-  /** Whether the transaction is on the store's database, and may add jobs. A "no" does not abort it. */
-  canJoin?(transaction: SqlTransaction): Promise<boolean | undefined>
   /** Returns false if the engine cannot join SQL transactions. If this member is absent, it can. */
   isSupported?(): Promise<boolean>
 }

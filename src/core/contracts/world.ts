@@ -24,18 +24,11 @@ export interface World {
   readonly maxOutageMs?: number | undefined
   /** @internal True if `maxOutageMs` is only the default, which yields to a block's own `ttl`. */
   readonly isMaxOutageDefault?: boolean
-  /** The `compatibility` option of `open`. Default: `ALTHING_COMPATIBILITY`. */
-  readonly compatibility?: Compatibility | undefined
-  /** @internal The `keepDates` option of `open`. */
-  readonly keepDates?: boolean
   /** @internal The process may be frozen between calls, so nothing may run in the background. */
   readonly isServerless?: boolean
   /** @internal In the blocks of a serverless client: when their workers run. */
   readonly shifts?: Shifts
 }
-
-/** The release whose behaviour applies where two releases contradict each other. */
-export type Compatibility = '0.1' | '0.2' | '0.3' | '0.4' | '0.5' | '0.6' | '0.7'
 
 /** @internal Proves to other processes on this machine that a process has ended. */
 export interface Presence {

@@ -16,8 +16,6 @@ import { refuseNewerFormat } from '../contracts/newer-format.ts'
 
 export const bulkLimits = { txnOperationsMax: 128 * 1024, txnBytesMax: 8 * 1024 * 1024 } as const
 
-/** Members can apply a bulk transaction from this version of the messages between nodes. */
-export const bulkPeerVersion = 5
 const bulkFormat = 3
 
 function bulkTxn(compare: readonly Compare[], then: readonly Operation[]): StoreCommand {

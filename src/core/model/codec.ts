@@ -33,7 +33,6 @@ const formats = [1, 2]
 const wideFormat = 4
 export const skipFormat = 5
 export const newestFormat = skipFormat
-export const skipPeerVersion = 7
 
 const txnCode = 2
 const formedTypes = typesByCode(0)

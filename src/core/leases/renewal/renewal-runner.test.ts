@@ -84,22 +84,4 @@ describe('renewal runner', () => {
     const { sent } = await keepMany(store, 3_001)
     expect(sent.filter((ms) => ms >= 3_000).length).toBe(800)
   })
-
-  test('a node that knows only one lease at a time is asked for one at a time', async () => {
-    let singles = 0
-    let together = 0
-    const store: LeaseStore = {
-      keepLeaseAlive: async () => {
-        singles++
-      },
-      keepLeasesAlive: () => {
-        together++
-        return Promise.reject(new AlthingError('corrupt', 'malformed lease'))
-      },
-    }
-    const { notices, sent } = await keepMany(store, 6_100)
-    expect([together, singles]).toEqual([2, 2 * leases])
-    expect(notices).toEqual([])
-    expect(sent.every((ms) => ms >= 6_000)).toBe(true)
-  })
 })

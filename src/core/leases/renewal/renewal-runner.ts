@@ -31,8 +31,6 @@ export class RenewalRunner {
   #wake: Timer | undefined
   /** To be renewed in this turn of the loop. */
   #due: Renewal[] = []
-  /** The store does not know how to renew several: a node of the previous version answered. */
-  #isOneByOne = false
 
   constructor(options: {
     readonly store: LeaseStore
@@ -108,7 +106,7 @@ export class RenewalRunner {
     const due = this.#due
     this.#due = []
     if (this.#closing.signal.aborted) return
-    if (due.length === 1 || this.#isOneByOne || this.#store.keepLeasesAlive === undefined) {
+    if (due.length === 1 || this.#store.keepLeasesAlive === undefined) {
       for (const { lease, timeoutMs } of due) void this.#renew(lease, timeoutMs)
       return
     }
@@ -129,11 +127,6 @@ export class RenewalRunner {
         )) ?? []
     } catch (error) {
       if (this.#closing.signal.aborted) return
-      if (isAlthingError(error, 'corrupt')) {
-        this.#isOneByOne = true
-        for (const { lease } of due) void this.#renew(lease, timeoutMs)
-        return
-      }
       results = due.map(() => asAlthingError(error))
     }
     this.#step(
