@@ -1,9 +1,7 @@
-import { pathToFileURL } from 'node:url'
-import type { Althing, open } from 'althing'
+import { type Althing, open } from 'althing'
 import pg from 'pg'
-import type { TestContext } from 'vitest'
+import { commandOptions } from '../../src/core/contracts/format-level.ts'
 import { Child } from '../processes/support/child.ts'
-import { cachedRelease } from '../processes/support/previous-release.ts'
 
 export async function althingCommand(url: string, args: readonly string[], env = {}) {
   const child = Child.command([...args, '--url', url], { env })
@@ -24,9 +22,10 @@ export async function connected(url: string): Promise<pg.Client & AsyncDisposabl
   return Object.assign(client, { [Symbol.asyncDispose]: () => client.end() })
 }
 
-/** The `open` of a release. */
-export async function openOf(commit: string, { skip }: TestContext): Promise<typeof open> {
-  const release = await cachedRelease(commit)
-  if ('missing' in release) return skip(release.missing)
-  return ((await import(pathToFileURL(release.entry).href)) as { open: typeof open }).open
+/** Opens a new store that holds data from before the format levels, and so stays at level 1. */
+export async function openAtLevel1(url: string): Promise<Althing> {
+  const options = { timeout: '1m' } as const
+  await using command = await open(url, { ...options, ...commandOptions })
+  await command.store.put('earlier', true)
+  return await open(url, options)
 }

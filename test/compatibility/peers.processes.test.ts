@@ -1,6 +1,4 @@
-// Actors, map-reduce and replicated caches between this build and earlier releases, as in a rolling deploy.
-import { execFileSync } from 'node:child_process'
-import { symlinkSync } from 'node:fs'
+// Actors, map-reduce and replicated caches between this build and the previous release, as in a rolling deploy.
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -13,6 +11,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { createDeferred } from '../../src/core/base/deferred.ts'
 import { TestAuthority } from '../../src/world/certificates.test-support.ts'
 import { packageFolder } from '../processes/support/package-folder.ts'
+import { cachedRelease } from '../processes/support/previous-release.ts'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
 
 type Build = ReturnType<typeof load>
@@ -40,19 +39,6 @@ function load(folder: string) {
   }
 }
 
-function build(commit: string): Build {
-  const cwd = scratchFolder(commit)
-  const input = execFileSync('git', ['archive', commit], { cwd: packageFolder, maxBuffer: 2 ** 28 })
-  execFileSync('tar', ['-xf', '-'], { cwd, input })
-  symlinkSync(join(packageFolder, 'node_modules'), join(cwd, 'node_modules'))
-  execFileSync(
-    process.execPath,
-    ['node_modules/typescript/bin/tsc', '-p', 'tsconfig.build.json', '--noCheck'],
-    { cwd },
-  )
-  return load(cwd)
-}
-
 function closing<T extends { close(): Promise<unknown> }>(opened: T): T {
   onTestFinished(async () => void (await opened.close()))
   return opened
@@ -60,8 +46,11 @@ function closing<T extends { close(): Promise<unknown> }>(opened: T): T {
 
 const setUps = {
   'no security': () => ({}),
-  // Earlier releases need the cluster secret to host actors.
-  secrets: () => ({ node: { secret }, old: { secret }, current: { secret: clientSecretOf(secret) } }),
+  secrets: () => ({
+    node: { secret },
+    old: { secret: clientSecretOf(secret) },
+    current: { secret: clientSecretOf(secret) },
+  }),
   certificates() {
     const authority = new TestAuthority(scratchFolder('certificates'))
     const { caFile } = authority
@@ -93,13 +82,15 @@ function countersOf({ actors }: Althing) {
 
 afterAll(removeScratchFolders)
 
-describe.each(['9de544b', 'e6541b5', '90648135'])('beside release %s', { tags: 'long' }, (commit) => {
+const release = await cachedRelease()
+
+describe.skipIf('missing' in release)('beside the previous release', { tags: 'long' }, () => {
   let old: Build
   let current: Build
   beforeAll(() => {
-    old = build(commit)
+    if ('entry' in release) old = load(join(release.entry, '../../..'))
     current = load(packageFolder)
-  }, 600_000)
+  })
 
   async function openBoth(setUp: keyof typeof setUps): Promise<readonly [Althing, Althing]> {
     const tls: Partial<Record<'node' | 'old' | 'current', TlsOptions>> = setUps[setUp]()

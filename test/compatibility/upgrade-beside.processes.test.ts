@@ -8,11 +8,11 @@ import { decorated } from '../../src/core/base/decorated.ts'
 import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
 import { killAllChildren } from '../processes/support/child.ts'
 import { eventually } from '../processes/support/eventually.ts'
-import { althingCommand, connected, levelOf } from './format-level.test-support.ts'
+import { althingCommand, connected, levelOf, openAtLevel1 } from './format-level.test-support.ts'
 
-const patient = { timeout: '1m', compatibility: '0.5' } as const
+const patient = { timeout: '1m' } as const
 const upgrade = ({ raw, world }: Althing, dryRun = false) => upgradeStore({ store: raw, world, dryRun })
-const waiting = ({ workflows }: Althing) => workflows.saga('wait', (saga) => saga.waitFor('go'))
+const waiting = ({ workflows }: Althing) => workflows.open('wait', (workflow) => workflow.waitFor('go'))
 
 afterAll(killAllChildren)
 
@@ -38,7 +38,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('on PostgreSQL', () => {
 
   test('writes go on while another transaction holds a table, and a damaged run can be repaired', async () => {
     const url = await emptyDatabase()
-    await using app = await open(url, patient)
+    await using app = await openAtLevel1(url)
     await using holder = await connected(url)
     const [handle, key] = [waiting(app), '/althing/transactions/open/wait/a']
     await handle.start(null, { id: 'a' })
@@ -65,12 +65,12 @@ describe.skipIf(postgresUnavailable() !== undefined)('on PostgreSQL', () => {
     await holder.query('commit')
     await moving
     await waiting(app).signal('a', 'go', 30)
-    expect(await app.workflows.saga('wait').result('a')).toBe(30)
+    expect(await app.workflows.open('wait').result('a')).toBe(30)
   })
 
   test('a dry run names a publication, a taken name and a missing privilege, as the upgrade does', async () => {
     const url = await emptyDatabase()
-    await using app = await open(url, patient)
+    await using app = await openAtLevel1(url)
     await using sql = await connected(url)
     const bothFail = async (althing: Althing, text: string) => {
       expect((await upgrade(althing, true)).obstacles).toEqual([expect.stringContaining(text)])
@@ -88,14 +88,14 @@ describe.skipIf(postgresUnavailable() !== undefined)('on PostgreSQL', () => {
     expect((await upgrade(app, true)).obstacles).toEqual([])
     await sql.query('create publication everything for all tables')
     await bothFail(app, 'the publication everything,')
-    await migratePostgres({ ...app.world, compatibility: '0.7' }, { url })
+    await migratePostgres(app.world, { url })
     await upgrade(app)
     expect(await levelOf(app)).toEqual({ level: 2 })
   })
 
   test('large runs move in small transactions, and a batch that times out is repeated', async () => {
     const url = await emptyDatabase()
-    await using app = await open(url, patient)
+    await using app = await openAtLevel1(url)
     await using sql = await connected(url)
     const turns = app.workflows.open('turn', (workflow) => workflow.step('model', () => 'x'.repeat(800_000)))
     for (const id of 'abcde') await turns.run(null, { id })
@@ -115,7 +115,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('on PostgreSQL', () => {
   })
 
   test('a transaction step can update 126 keys, before and after the upgrade', async () => {
-    await using app = await open(await emptyDatabase(), patient)
+    await using app = await openAtLevel1(await emptyDatabase())
     const interest = app.workflows.open('interest', (workflow) =>
       workflow.transaction(
         'credit',
@@ -135,7 +135,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('on PostgreSQL', () => {
   })
 
   test.for([1, 2])('in tables, a new run does not pass those that wait for %i slots', async (concurrency) => {
-    await using app = await open(await emptyDatabase(), { ...patient, compatibility: '0.7' })
+    await using app = await open(await emptyDatabase(), patient)
     const [begun, gates] = [[] as number[], new Map<number, () => void>()]
     const step = (n: number) =>
       new Promise<void>((end) => void (begun.push(n), n < 0 ? end() : gates.set(n, end)))

@@ -20,7 +20,7 @@ async function missedBySearch({ workflows }: Althing, order: 'newest' | undefine
   const found = new Set<string>()
   for (let cursor: string | undefined, isFirst = true; isFirst || cursor !== undefined; isFirst = false) {
     const page = await workflows.search({ name: 'ended', limit: 20, order, cursor })
-    for (const { id } of page.transactions) found.add(id)
+    for (const { id } of page.runs) found.add(id)
     cursor = page.cursor
   }
   return endedIds.filter((id) => !found.has(id))

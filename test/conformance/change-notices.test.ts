@@ -11,7 +11,7 @@ import { NodeLogger } from '../../src/world/logger.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
 import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
-import { importOf03 } from './last-release.test-support.ts'
+import { importOfPrevious } from './last-release.test-support.ts'
 
 const real = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
 const after: World['timers']['after'] = (ms, ...rest) =>
@@ -146,8 +146,11 @@ for (const { name, missing, commands, start, open } of setUps)
       expect([await watch.next(), await watch.next()]).toEqual([revision, revision + 1])
     })
 
-    test("clients of 0.3 and of this release hear of each other's writes", async ({ skip }) => {
-      const clients = [await connect('mixed'), await connect('mixed', await importOf03({ skip }, 'engines'))]
+    test("clients of the previous release and of this one hear of each other's writes", async ({ skip }) => {
+      const clients = [
+        await connect('mixed'),
+        await connect('mixed', await importOfPrevious({ skip }, 'engines')),
+      ]
       const watches = await Promise.all(clients.map((client) => watching(client, { key: 'a' })))
       if (server instanceof PostgresServer) await server.query('select mixed.sweep_leases(1)')
       for (const writer of [...clients, ...clients]) {

@@ -62,15 +62,12 @@ describe.skipIf(redisUnavailable() !== undefined).each([
     expect(() => althing.locks).toThrow('noeviction')
   })
 
-  test.for(['0.4', '0.5'] as const)(
-    'continues after FLUSHALL under %s, unless it promised not to',
-    async (compatibility) => {
-      await using althing = await open(hosted.url, { compatibility })
-      await hosted.server.command('flushall')
-      const code = await althing.store.get('a').catch((error: Althing.AlthingError) => error.code)
-      expect(code).toBe(service === 'MemoryDB' && compatibility === '0.5' ? 'corrupt' : undefined)
-    },
-  )
+  test('continues after FLUSHALL, unless it promised not to', async () => {
+    await using althing = await open(hosted.url)
+    await hosted.server.command('flushall')
+    const code = await althing.store.get('a').catch((error: Althing.AlthingError) => error.code)
+    expect(code).toBe(service === 'MemoryDB' ? 'corrupt' : undefined)
+  })
 })
 
 describe.skipIf(redisUnavailable() !== undefined)('a server that refuses INFO in scripts', () => {
@@ -88,7 +85,7 @@ describe.skipIf(redisUnavailable() !== undefined)('a server that refuses INFO in
   })
 
   test('serves a cache, also after FLUSHALL', async () => {
-    await using althing = await open(hosted.url, { compatibility: '0.6' })
+    await using althing = await open(hosted.url)
     await hosted.server.command('flushall')
     await althing.store.put('a', 1)
     const cache = althing.caches.open('prices')

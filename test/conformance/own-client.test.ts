@@ -7,7 +7,7 @@ import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres
 import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
 import { poolOn } from './sql/library-cases.ts'
 
-const options = { compatibility: '0.5', timeout: '1m' } as const
+const options = { timeout: '1m' } as const
 
 async function expectSameStore(own: Parameters<typeof open>[0], url: string): Promise<void> {
   await using first = await open(own, options)

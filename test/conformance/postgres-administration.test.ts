@@ -1,12 +1,13 @@
 import * as current from 'althing'
 import { migratePostgres } from 'althing/engines'
+import { createNodeWorld } from 'althing/world'
 import { postgres } from 'althing/transactions'
 import pg from 'pg'
 import { describe, expect, test } from 'vitest'
 import { Bank } from '../engines/restore/bank.ts'
 import { dump as dumpOf, newDatabase, restore } from '../engines/restore/incidents.ts'
 import { postgresUnavailable, query } from '../engines/servers/postgres-server.ts'
-import { importOf03 } from './last-release.test-support.ts'
+import { importOf03, importOfPrevious } from './last-release.test-support.ts'
 import {
   connect,
   dataOf,
@@ -22,7 +23,8 @@ describe.skipIf(postgresUnavailable() !== undefined)("an administrator's changes
   useServer()
 
   test('migratePostgres can wait for a dump, and fails if that lasts too long', async ({ skip }) => {
-    const { world } = await connect('dumped', await importOf03({ skip }))
+    await (await connect('dumped', await importOf03({ skip }))).close()
+    const world = createNodeWorld({ dataFolder: '.' })
     const options = { url: server.url, schema: 'dumped' }
     const dump = await session('begin; lock dumped.meta in access share mode')
     await migratePostgres(world, options)
@@ -171,7 +173,7 @@ describe.skipIf(postgresUnavailable() !== undefined)("an administrator's changes
     expect((await early.store.get('a'))?.value).toBe(1)
     await server.query('alter role auditor reset all')
     await grant('clerk', 'select, insert, update, delete')
-    for (const { open } of [current, (await importOf03(context)) as typeof current]) {
+    for (const { open } of [current, await importOfPrevious(context)]) {
       await using reader = await open(urlOf('auditor'), { timeout: '2m' })
       await using writer = await open(urlOf('clerk'), { timeout: '2m' })
       await writer.locks.with('l', ({ fence }) => writer.store.put('a', 2, { fence }))

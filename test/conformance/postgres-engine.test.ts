@@ -228,7 +228,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('the engine of PostgreSQL',
     await pool.end()
   })
 
-  test('a watch misses nothing during or after a flood of writes by 0.3, which mutes its notifications', async () => {
+  test('a watch misses nothing during or after a flood of writes on the common channel, which mutes its notifications', async () => {
     const options = fresh()
     const pool = new pg.Pool({ connectionString: server.url })
     const flooder = new pg.Pool({ connectionString: server.url })

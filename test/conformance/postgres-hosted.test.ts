@@ -9,8 +9,7 @@ import { postgresUnavailable } from '../engines/servers/postgres-server.ts'
 
 const world = createNodeWorld({ dataFolder: '.' })
 const doctor = async (url: string) => JSON.stringify(await checkServer(url, world))
-type Setting = '0.4' | '0.5'
-const opened = (url: string, compatibility: Setting = '0.5') => open(url, { compatibility, timeout: '2m' })
+const opened = (url: string) => open(url, { timeout: '2m' })
 
 async function start(profile: Profile) {
   const hosted = await startHosted(profile)
@@ -18,17 +17,16 @@ async function start(profile: Profile) {
   return { ...hosted, restart: () => hosted.server.kill().then(() => hosted.server.restart()) }
 }
 
-async function tokenAt(url: string, setting?: Setting): Promise<number> {
-  await using althing = await opened(url, setting)
+async function tokenAt(url: string): Promise<number> {
+  await using althing = await opened(url)
   return await althing.locks.with('invoice', ({ token }) => token)
 }
 
 describe.skipIf(postgresUnavailable() !== undefined)('hosted PostgreSQL', () => {
   test("Neon's storage counts as durable only while commits wait for it", async () => {
     const { server, url } = await start(profiles.Neon)
-    await tokenAt(url, '0.4')
-    expect(await doctor(url)).toMatch(/Neon's storage.*tokens can repeat/)
     await tokenAt(url)
+    expect(await doctor(url)).toContain("Neon's storage")
     expect(await doctor(url)).not.toContain('advice')
     await server.query('revoke select on pg_stat_replication from public')
     expect(await doctor(url)).toMatch(/could not check for standbys[^}]*"isAdvisory":true/)
@@ -36,45 +34,34 @@ describe.skipIf(postgresUnavailable() !== undefined)('hosted PostgreSQL', () => 
     await expect(tokenAt(url)).rejects.toMatchObject({ code: 'missing-guarantee' })
   })
 
-  test('tokens rise through restarts and a restored snapshot, or doctor says that they may not', {
+  test('tokens rise through restarts and a restored snapshot', {
     tags: 'long',
   }, async () => {
     const { server, url, restart } = await start(profiles.Aurora)
-    const tokens = async (at: string) => ({
-      old: await tokenAt(`${at}?schema=old`, '0.4'),
-      safe: await tokenAt(at),
-    })
-    await tokens(url)
-    expect(await doctor(`${url}?schema=old`)).toMatch(/tokens can repeat.*55000/)
+    await tokenAt(url)
     expect(await doctor(url)).not.toContain('advice')
     const copy = await server.snapshot()
     onTestFinished(() => copy.stop())
     await restart()
-    await tokens(url)
-    const [lost, restored] = [await tokens(url), await tokens(asApplication(copy.url))]
-    expect(restored.safe).toBeGreaterThan(lost.safe)
-    expect(lost.old).toBeLessThan(100)
-    expect(restored.old).toBeLessThan(lost.old)
-    expect((await tokenAt(url)) - lost.safe).toBeLessThan(100)
+    await tokenAt(url)
+    const [lost, restored] = [await tokenAt(url), await tokenAt(asApplication(copy.url))]
+    expect(restored).toBeGreaterThan(lost)
+    expect((await tokenAt(url)) - lost).toBeLessThan(100)
 
     const sample =
       '{"run": {"start": 1, "revision": 1000000000000, "at": "2020-01-01T00:00:00+00:00"}, "extended": {"at": "2020-01-01T00:00:00+00:00", "timeline": 0}}'
-    await server.query(`update old.sessions set reply = reply || '${sample}' where used_at = 'infinity'`)
-    expect(await tokenAt(`${url}?schema=old`, '0.4')).toBeGreaterThan(1e13)
+    await server.query(`update althing.sessions set reply = reply || '${sample}' where used_at = 'infinity'`)
+    expect(await tokenAt(url)).toBeGreaterThan(1e13)
   })
 
   test('restarts extend a renewed lease each time, and a dead one only once', async () => {
     const { server, url, restart } = await start({ settings: { wal_writer_delay: '10s' } })
-    const [safe, old] = [await opened(url), await opened(`${url}?schema=old`, '0.4')]
-    for (const { raw } of [safe, safe, old]) await raw.grantLease({ ttlMs: 3_600_000 })
-    await Promise.all([safe.close(), old.close()])
-    const afterRestart = async () => {
-      await restart()
-      await Promise.all([tokenAt(url), tokenAt(`${url}?schema=old`, '0.4')])
-    }
-    const endsIn = (schema: string) =>
-      `(select expires_at::text from ${schema}.leases where ttl_ms = 3600000 order by id)`
-    const ends = () => server.query(`${endsIn('althing')} union all ${endsIn('old')}`)
+    await using first = await opened(url)
+    for (let i = 0; i < 2; i++) await first.raw.grantLease({ ttlMs: 3_600_000 })
+    await first.close()
+    const afterRestart = () => restart().then(() => tokenAt(url))
+    const ends = () =>
+      server.query('select expires_at::text from althing.leases where ttl_ms = 3600000 order by id')
     await afterRestart()
     await server.query(`select althing.keep_alive(array[max(id)]) from althing.leases where ttl_ms = 3600000`)
     const before = await ends()
@@ -82,7 +69,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('hosted PostgreSQL', () => 
     const isExtended = (await ends()).map(
       (row, i) => String(row['expires_at']) > String(before[i]?.['expires_at']),
     )
-    expect(isExtended).toEqual([false, true, true])
+    expect(isExtended).toEqual([false, true])
 
     // A script's first call finds no key of an expired lease.
     await using holder = await opened(url)

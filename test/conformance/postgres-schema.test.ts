@@ -10,7 +10,7 @@ import { sealing } from '../../src/engines/postgres/sql/sealing.ts'
 import { dump, newDatabase, restore } from '../engines/restore/incidents.ts'
 import { postgresUnavailable, query } from '../engines/servers/postgres-server.ts'
 import { effort } from '../levels/level.ts'
-import { importOf } from './last-release.test-support.ts'
+import { importOf, importOfPrevious } from './last-release.test-support.ts'
 import { connect, dataOf, paid, server, types, useServer } from './shared-postgres.test-support.ts'
 
 const world = createNodeWorld({ dataFolder: '.' })
@@ -21,8 +21,12 @@ const commits = new Set([
 ])
 const timeout = '2m'
 
-/** Each dump has a random key in its commands for `psql`. */
-const schemaOf = (url: string): string => String(dump(url, '-Fp', '--schema-only')).replaceAll(/^\\.*/gm, '')
+/** Each dump has a random key in its commands for `psql`. Comments change no function, and an upgrade leaves the old ones. */
+const schemaOf = (url: string): string =>
+  String(dump(url, '-Fp', '--schema-only')).replaceAll(
+    /^(\\| *--|COMMENT ON TABLE \S*migrations ).*\n|^\n/gm,
+    '',
+  )
 
 async function migrated(url: string, { migratePostgres } = engines): Promise<string> {
   await migratePostgres(world, { url, timeoutMs: 120_000 })
@@ -72,24 +76,27 @@ describe.skipIf(postgresUnavailable() !== undefined)("PostgreSQL's schema", () =
   for (const commit of commits) {
     const tags = commit === newestRelease.commit ? [] : ['long' as const]
 
-    test(`equals a new one after an upgrade from ${commit}, and after that release has used it`, {
-      tags,
-    }, async (context) => {
+    test(`equals a new one after an upgrade from ${commit}`, { tags }, async (context) => {
       const url = await migrated(await createdBy(commit, context))
       expect(schemaOf(url), 'a changed function needs a higher functionsVersion').toBe(fresh)
-      await migrated(url, await importOf(commit, context, 'engines'))
-      await use(url, await importOf(commit, context))
-      expect(schemaOf(url)).toBe(fresh)
-    })
-
-    test(`lets ${commit} add its blocks' tables to a new store`, { tags }, async (context) => {
-      const url = await newDatabase(server)
-      await (await current.open(url, { timeout })).close()
-      await migrated(url, await importOf(commit, context, 'engines'))
-      await use(url, await importOf(commit, context))
-      expect(schemaOf(await migrated(url))).toBe(fresh)
+      await use(url)
     })
   }
+
+  test('stays as it is when the previous release uses it', async (context) => {
+    const url = await migrated(await newDatabase(server))
+    await migrated(url, await importOfPrevious(context, 'engines'))
+    await use(url, await importOfPrevious(context))
+    expect(schemaOf(url)).toBe(fresh)
+  })
+
+  test("lets the previous release add its blocks' tables to a new store", async (context) => {
+    const url = await newDatabase(server)
+    await (await current.open(url, { timeout })).close()
+    await migrated(url, await importOfPrevious(context, 'engines'))
+    await use(url, await importOfPrevious(context))
+    expect(schemaOf(await migrated(url))).toBe(fresh)
+  })
 
   test.for(effort([release04], ['90648135', release04]))(
     'gives way to pg_restore --clean of a dump of %s',
@@ -212,7 +219,7 @@ describe.skipIf(postgresUnavailable() !== undefined)("PostgreSQL's schema", () =
       expect(installed.match(new RegExp(missing.join('|'), 'g'))).toBeNull()
 
       await other.query('rollback')
-      await using older = await (await importOf<typeof current>(release04, context)).open(url, { timeout })
+      await using older = await (await importOfPrevious(context)).open(url, { timeout })
       await useBlocks(older, 'older')
       await useBlocks(althing, 'beside')
       await other.query('drop publication if exists p')

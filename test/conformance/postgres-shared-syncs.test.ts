@@ -4,7 +4,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { all } from '../../src/blocks/topics/changed-log.test-support.ts'
 import type { RangeRequest, Store } from '../../src/core/contracts/store.ts'
 import { postgresUnavailable } from '../engines/servers/postgres-server.ts'
-import { importOf03 } from './last-release.test-support.ts'
+import { importOf03, importOfPrevious, type Skipping } from './last-release.test-support.ts'
 import {
   connect,
   dataOf,
@@ -29,6 +29,18 @@ async function stallCommits(): Promise<() => Promise<void>> {
   await server.query('checkpoint')
   onTestFinished(resume)
   return resume
+}
+
+/** A client of the previous release that found a schema of 0.3 locked by a dump, and so works without flush marks. */
+async function connectWithoutMarks(schema: string, context: Skipping): Promise<current.Althing> {
+  if ((await numberOf(`select count(*) from pg_namespace where nspname = '${schema}'`)) === 0) {
+    await using first = await connect(schema, await importOf03(context))
+    await Promise.all([first.topics.open('first').publish(1), first.queues.open('first').add(1)])
+  }
+  const dump = await session(`begin; lock table ${schema}.meta in access share mode`)
+  const althing = await connect(schema, await importOfPrevious(context))
+  await dump.query('rollback')
+  return althing
 }
 
 function readEveryWay(store: Store): Promise<unknown[]> {
@@ -74,6 +86,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
   })
 
   test('writers wait for the flush together, and nobody sees their changes before it', async ({ skip }) => {
+    const old = await connectWithoutMarks('together', { skip })
     const client = () => connect('together')
     const [reader, first, second, third, loser] = await Promise.all([
       client(),
@@ -82,7 +95,6 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
       client(),
       client(),
     ])
-    const old = await connect('together', await importOf03({ skip }))
     for (const key of ['a', 'b', 'c']) await reader.store.put(key, 1)
     const before = await readEveryWay(reader.raw)
     const { revision } = await reader.raw.range({ key: 'a' })
@@ -110,9 +122,9 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
   })
 
   test('appends to one partition wait together, and readers stop before them', async ({ skip }) => {
+    const old = await connectWithoutMarks('appends', { skip })
     const client = () => connect('appends')
     const [reader, ...writers] = await Promise.all([client(), client(), client()])
-    const old = await connect('appends', await importOf03({ skip }))
     const write = (round: number) =>
       Promise.all(
         writers.flatMap(({ topics }, i) => [
@@ -194,9 +206,10 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
     expect(await dataOf(events.read('a'))).toEqual([0, 1])
   })
 
-  test('clients of 0.3 work without an error while their schema is updated', async ({ skip }) => {
-    const release = await importOf03<typeof current>({ skip })
-    const olds = [await connect('busy', release), await connect('busy', release)]
+  test('clients without flush marks work without an error while their schema is updated', async ({
+    skip,
+  }) => {
+    const olds = [await connectWithoutMarks('busy', { skip }), await connectWithoutMarks('busy', { skip })]
     let [rounds, isOver] = [0, false]
     const work = async ({ store, raw, topics, queues }: current.Althing, id: number) => {
       for (let n = 0; !isOver; n++, rounds++)
@@ -233,7 +246,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
   test('a schema that a dump has locked opens as it is, and is updated by the next client', async ({
     skip,
   }) => {
-    await connect('dumped', await importOf03({ skip }))
+    await (await connect('dumped', await importOf03({ skip }))).close()
     const dump = await session('begin; lock table dumped.meta in access share mode')
     const early = await connect('dumped')
     await early.store.put('a', 1)
@@ -252,7 +265,9 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
       Promise.all([queues.open('q').add(1), topics.open('t').publish(1)])
     const columns = () =>
       numberOf(`select count(*) from information_schema.columns where table_schema = 'published'`)
-    await use(await connect('published', await importOf03({ skip })))
+    await using first = await connect('published', await importOf03({ skip }))
+    await use(first)
+    await first.close()
     await server.query('create publication everything for all tables')
     onTestFinished(async () => void (await server.query('drop publication everything')))
     const before = await columns()
@@ -277,7 +292,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
       ])
       await topics.events('e', { types }).append('a', paid(1), { expectedVersion: version++ })
     }
-    const old = await connect('compiled', await importOf03({ skip }))
+    const old = await connectWithoutMarks('compiled', { skip })
     await use(old)
     await session('begin; select txid_current()')
     await use(old)

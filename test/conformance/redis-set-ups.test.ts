@@ -1,4 +1,3 @@
-import { pathToFileURL } from 'node:url'
 import { toldInfoOf } from '../../src/engines/redis/scripts/server-info.ts'
 import { promisify } from 'node:util'
 import { describe, expect, onTestFinished, test } from 'vitest'
@@ -20,9 +19,8 @@ import {
   startCluster,
   valkey,
 } from '../engines/servers/redis-set-ups.ts'
-import { temporaryFolder } from '../engines/servers/server-process.ts'
 import { waitFor } from '../levels/wait-for.ts'
-import { buildPreviousRelease } from '../processes/support/previous-release.ts'
+import { importOfPrevious } from './last-release.test-support.ts'
 
 const world = createNodeWorld({ dataFolder: '.', logger: { log: () => undefined } })
 const long = { tags: 'long' }
@@ -339,11 +337,7 @@ describe.skipIf(redisUnavailable() !== undefined)('Redis by its URL alone', () =
   })
 
   test('shares all with the previous release, on a store that it has made', long, async ({ skip }) => {
-    const folder = temporaryFolder('release')
-    onTestFinished(folder.remove)
-    const release = await buildPreviousRelease(folder.path, '9de544b')
-    if ('missing' in release) return skip(release.missing)
-    const previous = (await import(pathToFileURL(release.entry).href)) as { open: typeof open }
+    const previous = await importOfPrevious({ skip })
     const { url } = await started(startAlone(syncsAlways))
     const [old, current] = [await opened(url, previous.open), await opened(url)]
     await expectShared(old, current, 'up')

@@ -23,9 +23,9 @@ describe.skipIf(redisUnavailable() !== undefined)("an application's Redis", () =
   })
 
   /** Counts how often this store has been opened. */
-  async function visit(options: RedisStoreOptions, compatibility?: '0.2') {
+  async function visit(options: RedisStoreOptions) {
     const { world, warnings } = warnedWorld()
-    const store = await openRedisStore({ ...world, compatibility }, options)
+    const store = await openRedisStore(world, options)
     const { revision } = await store.txn({ then: [{ op: 'put', key: 'a', value: new Uint8Array() }] })
     await store.close()
     return [revision - 1, warnings()]
@@ -93,16 +93,6 @@ describe.skipIf(redisUnavailable() !== undefined)("an application's Redis", () =
     expect(await doctor(server.url)).toMatchObject([
       { severity: 'warning', message: expect.stringContaining("'shop:althing'") },
     ])
-  })
-
-  test("with compatibility '0.2', keyPrefix selects only a store that exists", async () => {
-    await visit({ config: configOf('kept:') })
-    expect(await visit({ config: configOf('kept:') }, '0.2')).toEqual([2, ''])
-    expect(await visit({ config: configOf('shop:') }, '0.2')).toEqual([
-      1,
-      expect.stringContaining('keyPrefix is ignored'),
-    ])
-    expect(await visit({ url: server.url, prefix: 'althing' })).toEqual([2, ''])
   })
 
   test("a client's own choice of a store or database is not dropped in silence", async () => {

@@ -1,10 +1,9 @@
-import { pathToFileURL } from 'node:url'
 import * as current from 'althing'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { Store, WatchBatch } from '../../src/core/contracts/store.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
-import { cachedRelease } from '../processes/support/previous-release.ts'
+import { importOf } from './last-release.test-support.ts'
 
 const world = createNodeWorld({ dataFolder: '.', logger: { log: () => undefined } })
 const accept = ['linearizable', 'lease-survives-failover', 'fencing'] as const
@@ -78,15 +77,12 @@ describe.skipIf(redisUnavailable() !== undefined)('revisions that Redis has skip
     expect(await values(kept)).toEqual(['compacted', '1', '2'])
   })
 
-  test('count as compacted for 0.4, whose purge leaks nothing', async ({ skip }) => {
-    const release = await cachedRelease('5f4eb5b7')
-    if ('missing' in release) return skip(release.missing)
+  test('leak nothing if 0.4 has purged beyond them', async ({ skip }) => {
     const { server, connect, purge, kept } = await skippedTwice()
-    await using old = await connect((await import(pathToFileURL(release.entry).href)) as typeof current)
-    expect([await valueAt(old.raw, kept[1]), await valueAt(old.raw, kept[2])]).toEqual(['compacted', '2'])
-    expect(await watched(old.raw, 1, kept[2])).toEqual(['resync'])
+    await using old = await connect(await importOf('5f4eb5b7', { skip }))
     const last = await old.store.put('k', 3)
     await purge(old.raw, last, async () => (await server.command('hget', meta, 'purged')) === `${last}`)
+    await old.close()
     await using althing = await connect()
     expect(await valueAt(althing.raw, kept[0])).toBe('compacted')
     await purge(althing.raw, last, async () => !(await server.command('hexists', meta, 'skips')))

@@ -1,6 +1,6 @@
 import * as current from 'althing'
 import { afterEach, describe, expect, onTestFinished, test } from 'vitest'
-import { importOf03 } from './last-release.test-support.ts'
+import { importOf03, importOfPrevious } from './last-release.test-support.ts'
 import type { Store, WatchBatch } from '../../src/core/contracts/store.ts'
 import { LockService } from '../../src/blocks/locks/lock.ts'
 import type { RedisStore } from '../../src/engines/redis/open-redis-store.ts'
@@ -282,7 +282,7 @@ describe.skipIf(redisUnavailable() !== undefined)('fencing tokens on a restarted
   }
   const tokenOf = ({ locks }: current.Althing) => locks.with('one', ({ token }) => token)
 
-  test('rise each time that a dump of 0.3 is restored, also for its clients', async ({ skip }) => {
+  test('rise each time that a dump of 0.3 is restored, also for the previous release', async ({ skip }) => {
     const { server, connect, restart } = await start({})
     await using old = await connect(await importOf03({ skip }))
     // More history than one script clears.
@@ -297,7 +297,7 @@ describe.skipIf(redisUnavailable() !== undefined)('fencing tokens on a restarted
     for (let i = 0; i < 2; i++) {
       await restart()
       await using fresh = await connect()
-      await using beside = await connect(await importOf03({ skip }))
+      await using beside = await connect(await importOfPrevious({ skip }))
       tokens.push(await tokenOf(fresh), await tokenOf(beside))
     }
     expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b))

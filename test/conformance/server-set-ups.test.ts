@@ -1,7 +1,7 @@
 import { copyFileSync } from 'node:fs'
 import { jetstreamManager } from '@nats-io/jetstream'
 import { connect } from '@nats-io/transport-node'
-import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { runCommand } from '../../src/cli/command-run.test-support.ts'
 import { open } from '../../src/blocks/althing.ts'
 import { examineServer } from '../../src/server/diagnosis/examine-server.ts'
@@ -52,12 +52,7 @@ describe.skipIf((etcdUnavailable() ?? natsUnavailable()) !== undefined)('etcd an
     expect(await doctor(url)).toMatch(
       /sync_interval.*does not guarantee[^"]*'fencing'[^"]*refuse to start[^".]* lock/,
     )
-    onTestFinished(() => void vi.unstubAllEnvs())
-    for (const setting of ['0.5', '']) {
-      vi.stubEnv('ALTHING_COMPATIBILITY', setting)
-      const { out } = await runCommand(['doctor', '--json', '--url', url])
-      expect(out.includes('"subject":"lock"')).toBe(setting === '')
-    }
+    expect((await runCommand(['doctor', '--json', '--url', url])).out).not.toContain('"subject":"lock"')
     const report = await doctor(`${url}?sync=always`)
     expect(report).toMatch(/safe on this engine[^"]* lock[^"]* topic/)
     expect(report).not.toMatch(/safe on this engine[^"]* (files|shards)/)

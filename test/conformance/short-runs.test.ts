@@ -6,7 +6,7 @@ import { openNatsLog } from '../../src/engines/nats/open-nats-log.ts'
 import { createNodeWorld } from '../../src/world/node-world.ts'
 import { NatsServers, natsUnavailable } from '../engines/servers/nats-servers.ts'
 import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
-import { importOf } from './last-release.test-support.ts'
+import { importOfPrevious } from './last-release.test-support.ts'
 
 /** Moves every stored time back by a day. The server cannot tell that from silence, a stall or a step of its clock. */
 const dayPasses = `
@@ -20,12 +20,12 @@ for _, lease in ipairs(redis.call('HKEYS', KEYS[2])) do
   end
 end`
 
-async function start(compatibility?: '0.4') {
+async function start() {
   const server = await RedisServer.start()
   onTestFinished(() => server.stop())
   const keys = ['meta', 'leases', 'expiry'].map((name) => `{althing}:${name}`)
   const run = async <T>(work: (althing: Althing) => Promise<T>): Promise<T> => {
-    await using althing = await open(server.url, { timeout: '1m', compatibility })
+    await using althing = await open(server.url, { timeout: '1m' })
     return await work(althing)
   }
   return { server, run, passDay: () => server.command('eval', dayPasses, '3', ...keys) }
@@ -42,12 +42,6 @@ describe.skipIf(redisUnavailable() !== undefined)('a lease on Redis', () => {
     expect([await nextDay(), await run(count)]).toEqual([1, 1])
     await run(({ raw }) => raw.keepLeaseAlive(lease))
     expect([await nextDay(), await nextDay()]).toEqual([1, 0])
-  })
-
-  test('outlasts every silence with the setting 0.4', async () => {
-    const { run, passDay } = await start('0.4')
-    await run(grant)
-    for (let day = 0; day < 3; day++) expect(await passDay().then(() => run(count))).toBe(1)
   })
 
   test('outlasts every clock step that a running client sees', async () => {
@@ -88,8 +82,8 @@ describe.skipIf(natsUnavailable() !== undefined)('a lease on NATS', () => {
     return `nats://${servers.addresses.join()}`
   }
 
-  test('ends by the third short run, also for a client of 0.4', { tags: 'long' }, async (context) => {
-    const older = await importOf<{ open: typeof open }>('5f4eb5b7', context)
+  test('ends by the third short run, also for the previous release', { tags: 'long' }, async (context) => {
+    const older = await importOfPrevious(context)
     const url = await natsUrl(1)
     for (let run = 0; run <= 3; run++) {
       if (run > 0) await sleep(13_000)

@@ -59,7 +59,7 @@ async function started<Own extends Pick<Server, 'stop'>>(starting: Promise<Own>)
 async function opened(target: Parameters<typeof open>[0], options: OpenOptions = {}) {
   const lines: string[] = []
   const log = (level: string, message: string) => void (level === 'warn' && lines.push(message))
-  const althing = await open(target, { compatibility: '0.6', logger: { log }, ...options })
+  const althing = await open(target, { logger: { log }, ...options })
   onTestFinished(() => althing.close())
   return { althing, lines }
 }

@@ -19,15 +19,10 @@ import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres
 import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
 
 /** An application and its separate console. Closing the application sends everything. */
-async function start(
-  traces: Exclude<OpenOptions['traces'], boolean> = { share: 1 },
-  setting: Pick<OpenOptions, 'compatibility'> = { compatibility: '0.5' },
-  store = 'memory:',
-) {
+async function start(traces: Exclude<OpenOptions['traces'], boolean> = { share: 1 }, store = 'memory:') {
   const monitor = await open('memory:')
   const { url } = await serveConsole({ althing: monitor, listen: '127.0.0.1:0', alerts: false })
   const althing = await open(store, {
-    ...setting,
     logs: true,
     traces: { service: 'shop', to: url, ...traces },
   })
@@ -121,7 +116,7 @@ test.skipIf(postgresUnavailable())(
   async () => {
     const server = await PostgresServer.start()
     onTestFinished(() => server.stop())
-    const { althing, traceOf } = await start({ share: 1 }, { compatibility: '0.6' }, server.url)
+    const { althing, traceOf } = await start({ share: 1 }, server.url)
     const order = althing.workflows.open('order', async (workflow) => {
       await workflow.step('charge', () => {})
       await workflow.sleep('cool off', '3s')
@@ -157,29 +152,22 @@ test("only the body of a topic's loop is in the publisher's trace", async () => 
 })
 
 const hungUp = expect.stringContaining('hang up')
-test.each([
-  ['0.4', []],
-  [undefined, [{}, { error: hungUp }]],
-  ['0.5', [{ path: '/pay' }, { path: '/broken', error: hungUp }]],
-] as const)(
-  'requests of node:http give their paths only to a setting of 0.5: %s',
-  async (compatibility, calls) => {
-    const { althing, traceOf } = await start({ share: 1 }, { compatibility })
-    let hasHeader = false
-    const url = await serve(({ headers, url: path }, reply) => {
-      hasHeader = 'traceparent' in headers
-      return path === '/broken' ? reply.destroy() : reply.end()
-    })
-    await trace('pay', () => request(`${url}/pay?secret`).then(() => request(`${url}/broken`)))
-    await althing.close()
-    const { spans } = await traceOf('operation=pay')
-    expect(spans.slice(1).map(({ attributes, error }) => ({ path: attributes['url.path'], error }))).toEqual(
-      calls,
-    )
-    expect(JSON.stringify(spans).includes('/pay')).toBe(compatibility === '0.5')
-    expect(hasHeader).toBe(compatibility === '0.5' && !process.version.startsWith('v20.'))
-  },
-)
+test('requests of node:http are spans with their paths', async () => {
+  const { althing, traceOf } = await start()
+  let hasHeader = false
+  const url = await serve(({ headers, url: path }, reply) => {
+    hasHeader = 'traceparent' in headers
+    return path === '/broken' ? reply.destroy() : reply.end()
+  })
+  await trace('pay', () => request(`${url}/pay?secret`).then(() => request(`${url}/broken`)))
+  await althing.close()
+  const { spans } = await traceOf('operation=pay')
+  expect(spans.slice(1).map(({ attributes, error }) => ({ path: attributes['url.path'], error }))).toEqual([
+    { path: '/pay' },
+    { path: '/broken', error: hungUp },
+  ])
+  expect(hasHeader).toBe(!process.version.startsWith('v20.'))
+})
 
 test.skipIf(postgresUnavailable())(
   'pooled queries of pg stay in their own requests, and an N+1 loop is named',
@@ -228,11 +216,11 @@ test.skipIf(!isOnPath('mariadbd'))('pooled queries of mysql2 stay in their own r
     expect(callsIn(await traceOf(`operation=${name}`))).toEqual(['pool.connect', `select ? as ${name}`])
 })
 
-test.skipIf(redisUnavailable()).each(['0.4', '0.5'] as const)(
-  'commands of both Redis clients are spans only under 0.5, without keys or values: %s',
-  async (compatibility) => {
+test.skipIf(redisUnavailable())(
+  'commands of both Redis clients are spans, without keys or values',
+  async () => {
     const server = await RedisServer.start()
-    const { althing, traceOf } = await start({ share: 1 }, { compatibility })
+    const { althing, traceOf } = await start()
     const [io, client] = [new Redis(server.url), await createClient({ url: server.url }).connect()]
     onTestFinished(() => Promise.all([io.quit(), client.close()]).then(() => server.stop()))
     await io.ping()
@@ -241,7 +229,7 @@ test.skipIf(redisUnavailable()).each(['0.4', '0.5'] as const)(
     )
     await althing.close()
     const found = await traceOf('operation=cart')
-    expect(callsIn(found)).toEqual(compatibility === '0.5' ? ['SET', 'GET'] : [])
+    expect(callsIn(found)).toEqual(['SET', 'GET'])
     expect(JSON.stringify(found)).not.toContain('secret')
   },
 )

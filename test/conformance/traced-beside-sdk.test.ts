@@ -38,7 +38,6 @@ test.skipIf(postgresUnavailable())(
     await using monitor = await open('memory:')
     const { url } = await serveConsole({ althing: monitor, listen: '127.0.0.1:0', alerts: false })
     await using althing = await open(postgres.url, {
-      compatibility: '0.5',
       traces: { api, service: 'shop', to: url },
     })
     const mails = althing.queues.open('mails')

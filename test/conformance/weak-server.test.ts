@@ -48,10 +48,9 @@ describe.skipIf(redisUnavailable() !== undefined)('a Redis with default settings
     expect((await run('doctor')).out).not.toContain('blocks run without')
   })
 
-  test('under 0.5, gets one warning from doctor for each setting, and one for their effect', async () => {
+  test('gets one warning from doctor for each setting, and one for their effect', async () => {
     await using althing = await open(server.url, { accept })
     await althing.locks.with('a', () => althing.queues.open('b').add(1))
-    vi.stubEnv('ALTHING_COMPATIBILITY', '0.5')
     const { findings } = JSON.parse((await run('doctor --json')).out) as { findings: Finding[] }
     expect(findings.filter(({ severity }) => severity !== 'ok').map(({ advice }) => advice)).toEqual(
       ['appendonly', 'appendfsync', 'maxmemory', accept.join()].map((text) => expect.stringContaining(text)),

@@ -16,8 +16,8 @@ describe.skipIf(postgresUnavailable() ?? bouncerUnavailable())('a PostgreSQL cli
   })
   afterAll(() => admin.end().then(() => server.stop()))
 
-  async function opened(url: string, compatibility: '0.4' | '0.5' = '0.5'): Promise<Althing> {
-    const althing = await open(url, { compatibility, timeout: '5m' })
+  async function opened(url: string): Promise<Althing> {
+    const althing = await open(url, { timeout: '5m' })
     onTestFinished(() => althing.close())
     return althing
   }
@@ -41,13 +41,12 @@ describe.skipIf(postgresUnavailable() ?? bouncerUnavailable())('a PostgreSQL cli
   }
 
   test.for([
-    ['smallest', '0.5', '&maxConnections=3', 1, 3],
-    ['default', '0.5', '', 2, 4],
-    ['older', '0.4', '', 4, 7],
+    ['smallest', '&maxConnections=3', 1, 3],
+    ['default', '', 2, 4],
   ] as const)(
     'runs its blocks and renews leases within the %s budget',
-    async ([name, compatibility, parameter, blocked, total]) => {
-      const althing = await opened(`${server.url}?application_name=${name}${parameter}`, compatibility)
+    async ([name, parameter, blocked, total]) => {
+      const althing = await opened(`${server.url}?application_name=${name}${parameter}`)
       const heard = new Set<string>()
       await althing.bus.subscribe<string>(name, ({ data }) => void heard.add(data))
       const queue = althing.queues.open<string>(name)
@@ -68,7 +67,7 @@ describe.skipIf(postgresUnavailable() ?? bouncerUnavailable())('a PostgreSQL cli
   )
 
   test('keeps a connection for renewals that no thread can make, and closes it', async () => {
-    const world = { ...createNodeWorld({ dataFolder: '.' }), compatibility: '0.5' as const }
+    const world = createNodeWorld({ dataFolder: '.' })
     const config = {
       connectionString: server.url,
       application_name: 'loop',

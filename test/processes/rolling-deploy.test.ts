@@ -5,6 +5,7 @@ import { byCreation, readWholeRange } from '../../src/core/block/range-pages.ts'
 import { version } from '../../src/core/base/version.ts'
 import { workerVersions } from '../../src/server/diagnosis/process-versions.ts'
 import { open } from 'althing'
+import { newestRelease } from '../compatibility/release-history.ts'
 import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
 import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
 import { waitFor } from '../levels/wait-for.ts'
@@ -17,18 +18,17 @@ import { removeScratchFolders } from './support/scratch-folder.ts'
 afterEach(killAllChildren)
 afterAll(removeScratchFolders)
 
-const releases = [
-  { version: '0.1', commit: '9de544b', compatibility: '0.2' },
-  { version: '0.2', commit: 'e6541b5', compatibility: '0.2' },
-  { version: '0.3', commit: '90648135', compatibility: '' },
-  { version: '0.4', commit: '5f4eb5b7', compatibility: '', reports: '0.4.0' },
-  { version: '0.5', commit: '3928da52', compatibility: '0.5', reports: '0.5.0' },
+/** `ALTHING_COMPATIBILITY` of all instances. Only the previous release heeds it. */
+const settings = [
+  { name: "with compatibility '0.7'", compatibility: '0.7' },
+  { name: 'without a setting', compatibility: '' },
 ]
 const engines = [
   { name: 'Redis', unavailable: redisUnavailable(), start: () => RedisServer.start() },
   { name: 'PostgreSQL', unavailable: postgresUnavailable(), start: () => PostgresServer.start() },
   { name: 'a cluster', start: (script: string) => NodeCluster.startInsecure(3, { script }) },
 ]
+const previous = String(newestRelease.version)
 const lanes = (kind: string, length: number): string[] => Array.from({ length }, (_, i) => `${kind}${i}`)
 const [jobKeys, actors, workflows] = [lanes('job', 8), lanes('actor', 4), lanes('flow', 3)]
 const upTo = (length = 0): number[] => Array.from({ length }, (_, n) => n)
@@ -60,9 +60,9 @@ class Deployment {
     this.#url = url
   }
 
-  async start(entry: string, label: string, compatibility = this.#compatibility): Promise<Instance> {
+  async start(entry: string, label: string): Promise<Instance> {
     const child = Child.script(fixture('deployed-service'), [entry, this.#url, label], {
-      env: { ALTHING_COMPATIBILITY: compatibility },
+      env: { ALTHING_COMPATIBILITY: this.#compatibility },
     })
     const instance = { child, port: Number((await child.event({ event: 'ready' }))['port']) }
     this.#instances.add(instance)
@@ -153,7 +153,7 @@ async function checkEffects(service: Deployment, url: string): Promise<string[]>
       expect(await service.call('read', `told-${key}`)).toEqual(upTo(counts.get(key))),
     )
   }
-  await using althing = await open(url, { timeout: '30s', compatibility: '0.2' })
+  await using althing = await open(url, { timeout: '30s' })
   await althing.queues.open('orders').drained()
   const labels: string[] = []
   for (const key of jobKeys) {
@@ -167,21 +167,21 @@ async function checkEffects(service: Deployment, url: string): Promise<string[]>
 }
 
 /** Waits until an operator sees these versions, one for each instance. */
-async function expectVersions(url: string, expected: readonly (string | null)[]): Promise<void> {
-  await using althing = await open(url, { timeout: '30s', compatibility: '0.2' })
+async function expectVersions(url: string, expected: readonly string[]): Promise<void> {
+  await using althing = await open(url, { timeout: '30s' })
   await waitFor(async () => {
     const found = (await workerVersions(althing.raw)).map((each) => String(each.version))
-    expect(found.sort()).toEqual(expected.map(String).sort())
+    expect(found.sort()).toEqual(expected.toSorted())
   })
 }
 
-describe.for(releases)('a rolling deploy from $version', ({ commit, compatibility, reports = null }) => {
+describe.for(settings)('a rolling deploy from the previous release $name', ({ compatibility }) => {
   test.for(engines)(
     'on $name loses, doubles and reorders nothing',
     { tags: 'long' },
     async (engine, { skip, annotate, onTestFinished }) => {
       if (engine.unavailable !== undefined) return skip(engine.unavailable)
-      const release = await cachedRelease(commit)
+      const release = await cachedRelease()
       if ('missing' in release) return skip(release.missing)
       const server = await engine.start(release.command)
       onTestFinished(() => server.stop())
@@ -192,7 +192,7 @@ describe.for(releases)('a rolling deploy from $version', ({ commit, compatibilit
       for (const round of [0, 1, 2]) {
         await service.start(built('src/index.js'), 'new')
         await service.serve()
-        if (round === 0) await expectVersions(server.url, [reports, reports, version])
+        if (round === 0) await expectVersions(server.url, [previous, previous, version])
         // An autoscaler starts one more old instance in the middle of the deploy.
         if (round === 0) old.push(await service.start(release.entry, 'late'))
         if (server instanceof NodeCluster) {
@@ -217,22 +217,19 @@ describe.for(releases)('a rolling deploy from $version', ({ commit, compatibilit
 })
 
 /** The instances that join, in order. Each then replaces the oldest. */
-const plans = {
-  'is turned on after the upgrade, and off again': ['unset', 'unset', 'set', 'set', 'unset', 'unset'],
-  'comes with the upgrade': ['set', 'set'],
-}
+const plan = ['new', 'new', 'back', 'back']
 
-describe.for(Object.entries(plans))("from 0.4, compatibility '0.5' %s", ([, plan]) => {
+describe.for(settings)('an upgrade and a rollback to the previous release $name', ({ compatibility }) => {
   test.for(engines)(
-    'on $name, and nothing is lost, repeated or parked',
+    'on $name: nothing is lost, repeated or parked',
     { tags: 'long' },
     async (engine, { skip, onTestFinished }) => {
       if (engine.unavailable !== undefined) return skip(engine.unavailable)
-      const release = await cachedRelease('5f4eb5b7')
+      const release = await cachedRelease()
       if ('missing' in release) return skip(release.missing)
       const server = await engine.start(release.command)
       onTestFinished(() => server.stop())
-      const service = new Deployment(server.url, '')
+      const service = new Deployment(server.url, compatibility)
       const running = [await service.start(release.entry, 'old'), await service.start(release.entry, 'old')]
       const all = [...running]
       // These wait for their signal through all later deploys.
@@ -247,11 +244,11 @@ describe.for(Object.entries(plans))("from 0.4, compatibility '0.5' %s", ([, plan
       startLoad(service)
       await serve()
       for (const [round, label] of plan.entries()) {
-        const joined = await service.start(built('src/index.js'), label, label === 'set' ? '0.5' : '')
+        const joined = await service.start(label === 'new' ? built('src/index.js') : release.entry, label)
         running.push(joined)
         all.push(joined)
         await serve()
-        await service.stop(running.shift() as Instance, round === 4 ? 'SIGKILL' : 'SIGTERM')
+        await service.stop(running.shift() as Instance, round === 2 ? 'SIGKILL' : 'SIGTERM')
         await serve()
       }
       await service.stopLoad()

@@ -1,6 +1,5 @@
-// After a move, the old place refuses the writes of this release and of 0.3, and stays readable.
+// After a move, the old place refuses the writes of this release and of the previous one, and stays readable.
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { type Althing, open } from 'althing'
 import { Migration } from 'althing/migration'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
@@ -10,16 +9,16 @@ import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres
 import { RedisServer, redisUnavailable, syncsAlways } from '../engines/servers/redis-server.ts'
 import { Child, killAllChildren } from './support/child.ts'
 import { NodeCluster } from './support/node-cluster.ts'
-import { cachedRelease } from './support/previous-release.ts'
+import { importOfPrevious } from '../conformance/last-release.test-support.ts'
 import { removeScratchFolders, scratchFolder } from './support/scratch-folder.ts'
 import { dump, newDatabase, restore } from '../engines/restore/incidents.ts'
-import { NodeOfRelease } from '../compatibility/node-of-release.ts'
 import { KafkaServers } from '../engines/servers/kafka-servers.ts'
 
 afterAll(() => killAllChildren().then(removeScratchFolders))
 
 const accept = ['durable', 'fencing', 'linearizable', 'lease-survives-failover', 'server-time'] as const
 const options = { timeout: '1m', accept } as const
+const settled = { ...options, compatibility: '0.7' } as const
 const newFolder = () => `file:${join(scratchFolder('seals'), 'data')}`
 
 async function urlOf(
@@ -44,11 +43,11 @@ const others = [
 ] as const
 
 /** The outcome of each kind of write that the engine has. */
-async function write({ store, queues, topics, raw }: Althing, timeoutMs = 60_000): Promise<string[]> {
+async function write({ store, queues, topics, raw }: Althing, timeout = 60_000): Promise<string[]> {
   const writes = [
     store.put('a', 1),
     queues.open('q').add(1),
-    raw.openLog && topics.open('t').publish(1, { timeoutMs }),
+    raw.openLog && topics.open('t').publish(1, { timeout }),
     raw.openBlobs?.().then((blobs) => blobs.put('b', new Uint8Array(1)).finally(() => blobs.close())),
   ]
   const outcomes = writes.flatMap((each) => each?.then(() => 'written', String) ?? [])
@@ -92,25 +91,22 @@ test.for([...servers, ...others])(
 )
 
 test.for(servers)(
-  '%s refuses running and new processes of 0.3',
+  '%s refuses running and new processes of the previous release',
   { tags: 'long' },
   async ([, missing, start], { skip }) => {
     if (missing !== undefined) skip(missing)
-    const release = await cachedRelease('90648135')
-    if ('missing' in release) return skip(release.missing)
-    const previous = (await import(pathToFileURL(release.entry).href)) as { open: typeof open }
+    const previous = await importOfPrevious({ skip })
     const url = await start()
-    const writeAnew = async (timeoutMs?: number) => {
-      await using althing = await previous.open(url, options)
-      return await write(althing, timeoutMs)
+    const writeAnew = async (timeout?: number) => {
+      await using althing = await previous.open(url, settled)
+      return await write(althing, timeout)
     }
-    await using running = await previous.open(url, { accept })
+    await using running = await previous.open(url, { accept, compatibility: '0.7' })
     await using current = await open(url, options)
     expect(await write(running)).toEqual(['written'])
     await run('migrate', url, newFolder(), '--cut-over', '--seal')
     const outcomes = [await write(running, 3_000), await writeAnew(3_000).catch(String)].flat()
-    for (const outcome of outcomes)
-      expect(outcome).toMatch(url.startsWith('redis') ? /Error/ : /moved to file:/)
+    for (const outcome of outcomes) expect(outcome).toMatch(/moved to file:/)
     for (const outcome of await write(current)) expect(outcome).toContain('moved to file:')
     await run('unseal', url)
     expect(await writeAnew()).toEqual(['written'])
@@ -183,23 +179,6 @@ test.skipIf(lacksServers)(
   },
 )
 
-test.skipIf(lacksServers)('0.3 refuses a skip that it cannot read', { tags: 'long' }, async ({ skip }) => {
-  const release = await cachedRelease('90648135')
-  if ('missing' in release) return skip(release.missing)
-  const previous = (await import(pathToFileURL(release.entry).href)) as { open: typeof open }
-  const source = await restoredPostgres()
-  for (const url of [newFolder(), await others[1][2]()]) {
-    await run('migrate', source, url, '--cut-over')
-    await expect(previous.open(url, options)).rejects.toThrow('format 5')
-  }
-  const cluster = await servers[3][2]()
-  await run('migrate', source, cluster, '--cut-over')
-  await using client = await previous.open(cluster, options)
-  expect(await tokenOf(client)).toBeGreaterThan(1e10)
-  const node = await NodeOfRelease.start(release.command, scratchFolder('node'))
-  await expect(run('migrate', source, node.url, '--cut-over')).rejects.toThrow('Upgrade')
-})
-
 /** The group's offset is past the old log's end, as after it has consumed from the new one. */
 async function moveTopics(url: string, kafka?: string): Promise<void> {
   await using althing = await open(url, options)
@@ -237,19 +216,17 @@ test.for([servers[3], others[1], others[2]])(
 )
 
 test.for([servers[0], servers[1], servers[3], others[1]])(
-  'a rollback to 0.3 without `log` is refused on %s',
+  'a rollback to the previous release without `log` is refused on %s',
   { tags: 'long' },
   async ([name, missing, start], { skip }) => {
     if (missing !== undefined) skip(missing)
-    const release = await cachedRelease('90648135')
-    if ('missing' in release) return skip(release.missing)
-    const previous = (await import(pathToFileURL(release.entry).href)) as { open: typeof open }
+    const previous = await importOfPrevious({ skip })
     const url = await start()
     await moveTopics(url, (await (kafkaServers ??= KafkaServers.start())).url)
-    await using althing = await previous.open(url, options)
+    await using althing = await previous.open(url, settled)
     const topic = althing.topics.open('t')
-    await expect(topic.publish(2, { timeoutMs: 3_000 })).rejects.toThrow()
-    if (name === 'Redis') await expect(althing.topics.list({ timeoutMs: 3_000 })).rejects.toThrow()
+    await expect(topic.publish(2, { timeout: 3_000 })).rejects.toThrow()
+    if (name === 'Redis') await expect(althing.topics.list({ timeout: 3_000 })).rejects.toThrow()
     else if (name !== 'NATS') await expectGroupStops(althing)
     await run('unseal', url)
     expect(await topic.publish(3)).toMatchObject({ offset: 1 })

@@ -1,4 +1,4 @@
-import { asAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { asAlthingError } from '../../core/contracts/errors.ts'
 import { locationOf, type NodeLocation } from '../../core/contracts/location.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { protocolCapabilities } from '../../protocols/consensus.ts'
@@ -137,29 +137,6 @@ export class Membership {
       const timer = this.#options.world.timers.after(timeoutMs, () => finish(false))
       this.#waiting.add(look)
     })
-  }
-
-  /**
-   * Checks that all members support this peer protocol version. Throws `incompatible-peer` if one is older,
-   * or `unavailable` if one was never seen.
-   */
-  assertAllSpeak(version: number): void {
-    const { self, transport } = this.#options
-    const versionOf = (id: NodeId): number | undefined =>
-      id === self ? peerVersion : (transport.protocolOf(id) ?? this.entry(id)?.value.peerVersion)
-    const members = membersOf(this.configuration)
-    const old = members.filter((id) => (versionOf(id) ?? version) < version)
-    if (old.length > 0)
-      throw refusal(
-        'incompatible-peer',
-        `nodes ${old.join(', ')} run an older release that lacks this feature. Upgrade them first`,
-      )
-    const unseen = members.filter((id) => versionOf(id) === undefined)
-    if (unseen.length > 0)
-      throw refusal(
-        'unavailable',
-        `nodes ${unseen.join(', ')} were never seen, and may run an older release. Start or remove them first`,
-      )
   }
 
   #step(configuration: Configuration, caughtUp: ReadonlySet<NodeId>): void {

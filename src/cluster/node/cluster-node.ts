@@ -1,4 +1,3 @@
-import { errorText } from '../../core/base/error-text.ts'
 import type { AccessControl } from '../access/access-control.ts'
 import { anonymous } from '../access/principal.ts'
 import { AlthingError, asAlthingError } from '../../core/contracts/errors.ts'

@@ -1,10 +1,4 @@
-import {
-  AlthingError,
-  invalidArgument,
-  isAlthingError,
-  type Outcome,
-  refusal,
-} from '../../core/contracts/errors.ts'
+import { AlthingError, invalidArgument, type Outcome } from '../../core/contracts/errors.ts'
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
 import type {
   CallOptions,

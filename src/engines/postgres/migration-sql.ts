@@ -46,9 +46,6 @@ export const functions = (schema: string, bearer: string, parts: readonly string
   sql: `${parts.join('\n')}\ncomment on function ${bearer} is 'Version ${functionsVersion} of Althing''s functions';`,
 })
 
-export const releaseMark = (table: string): string =>
-  `comment on table ${table} is 'Opened by a release of Althing after 0.2';`
-
 /** Even with `if not exists`, `create schema` needs a privilege that the schema's owner may lack. */
 export const beginCreation = ({ schema, channel }: Place, table: string): string => `
 set local statement_timeout = 0; set local check_function_bodies = off;

@@ -380,7 +380,7 @@ async function withReplication(
 }
 
 /** The query's first row, or the server's refusal in `refused`. */
-export async function unlessRefused(client: PostgresClient, text: string): Promise<Row> {
+async function unlessRefused(client: PostgresClient, text: string): Promise<Row> {
   try {
     return (await client.query({ text, types })).rows[0] as Row
   } catch (error) {

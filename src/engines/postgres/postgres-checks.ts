@@ -1,7 +1,7 @@
 import { type CheckServer, noStoreYet, type ServerCheck } from '../server-checks.ts'
 import { type PostgresClient, type Row, types } from './library.ts'
 import { hasCurrentFunctions } from './migration-sql.ts'
-import { unlessRefused, withPrimary } from './open-postgres-store.ts'
+import { withPrimary } from './open-postgres-store.ts'
 import { defaultSchema } from './place.ts'
 import { unsharedSyncs } from './schema-features.ts'
 import { asynchronousStandby, mayLoseCommits } from './server-settings.ts'

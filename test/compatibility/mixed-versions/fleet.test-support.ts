@@ -1,41 +1,72 @@
-import { pathToFileURL } from 'node:url'
-import { test } from 'vitest'
-import { QueueService } from '../../../src/blocks/queues/queue-service.ts'
-import { type App, simulate } from '../../../src/core/block/test-bed.test-support.ts'
-import { cachedRelease } from '../../processes/support/previous-release.ts'
+import { setTimeout as realSleep } from 'node:timers/promises'
+import * as current from 'althing'
+import { lateModule } from '../../../src/core/base/late-module.ts'
+import { simulate, sleep, type TestBed } from '../../../src/core/block/test-bed.test-support.ts'
+import type { World } from '../../../src/core/contracts/world.ts'
+import { importOf, moduleOf, type Skipping } from '../../conformance/last-release.test-support.ts'
 
-export type Version = 'old' | 'new'
+type Release = Pick<typeof current, 'open'>
 
-/** A simulated process that runs the real queues of one version. */
-export interface Instance extends App {
-  readonly version: Version
-  readonly queues: QueueService
+/** A simulated process that runs the real code of one release. */
+export interface Instance {
+  readonly althing: current.Althing
+  /** Its warnings and errors, with their fields. */
+  readonly logged: string[]
   crash(): void
 }
 
-export interface Fleet extends App {
-  start(this: void, version: Version): Promise<Instance>
+export interface Fleet {
+  readonly world: World
+  /** Starts a process of the other release, or of this one. */
+  start(this: void, side: 'old' | 'new', options?: current.OpenOptions): Promise<Instance>
 }
 
-const release = await cachedRelease('9de544b')
+let instances = 0
 
-/** Runs version 0.1.0 beside this one in the simulator. */
-export function testFleet(title: string, body: (fleet: Fleet) => Promise<void>, seed = 1): void {
-  test(title, async ({ skip }) => {
-    if ('missing' in release) return skip(release.missing)
-    const entry = new URL('messaging/index.js', pathToFileURL(release.entry))
-    const old = (await import(entry.href)) as { readonly QueueService: typeof QueueService }
-    let count = 0
-    await simulate(async (app, bed) => {
-      const start = (version: Version): Promise<Instance> =>
-        new Promise((resolve) => {
-          const name = `${version}-${++count}`
-          bed.spawn(name, async (own) => {
-            const queues = new (version === 'old' ? old.QueueService : QueueService)({ ...own, ttl: '2s' })
-            resolve({ ...own, version, queues, crash: () => bed.process(name).crash() })
-          })
-        })
-      await body({ ...app, start })
-    }, seed)
+/** Simulates a node of this release, and clients of this and another release. */
+export async function simulateBeside(
+  commit: string,
+  context: Skipping,
+  body: (fleet: Fleet) => Promise<void>,
+): Promise<void> {
+  const old = await importOf(commit, context)
+  const { isModuleLoading } = await moduleOf<{ isModuleLoading(this: void): boolean }>(
+    commit,
+    context,
+    'core/base/late-module.js',
+  )
+  const untilLoaded = async (): Promise<void> => {
+    while (isModuleLoading()) await realSleep(1)
+  }
+  await simulate(({ world }, bed) => {
+    // The simulator stops its clock only for the modules that this release loads.
+    bed.spawn('loader', async (app) => {
+      for (;;) {
+        await sleep(app.world, 20)
+        if (isModuleLoading()) await lateModule(untilLoaded)
+      }
+    })
+    return body({
+      world,
+      start: (side, options) => startInstance(bed, side === 'old' ? old : current, options),
+    })
+  })
+}
+
+function startInstance(
+  bed: TestBed,
+  { open }: Release,
+  options: current.OpenOptions = {},
+): Promise<Instance> {
+  const name = `instance-${++instances}`
+  const logged: string[] = []
+  const log = (level: string, message: string, fields?: object): void => {
+    if (level === 'warn' || level === 'error') logged.push(`${message} ${JSON.stringify(fields)}`)
+  }
+  return new Promise((resolve) => {
+    bed.spawn(name, async ({ world }) => {
+      const althing = await open('althing://node:7400', { ...options, world: { ...world, logger: { log } } })
+      resolve({ althing, logged, crash: () => bed.process(name).crash() })
+    })
   })
 }

@@ -9,7 +9,7 @@ import { deleteKey, putJson } from '../../../src/core/block/key-operations.ts'
 import type { RangeRequest, Store } from '../../../src/core/contracts/store.ts'
 import { postgresUnavailable, query } from '../../engines/servers/postgres-server.ts'
 import { redisUnavailable } from '../../engines/servers/redis-server.ts'
-import { importOf03 } from '../last-release.test-support.ts'
+import { importOfPrevious } from '../last-release.test-support.ts'
 import { type MeteredServer, meteredPostgres, meteredRedis, workOf } from './metered-servers.ts'
 
 const countOf = async (store: Store, prefix: string) =>
@@ -87,8 +87,11 @@ describe.skipIf(postgresUnavailable() !== undefined)('on PostgreSQL', () => {
 
   test('a page costs the same in a large range', () => expectFlatPages(server))
 
-  test('a kept count is exact while 0.3 writes', async ({ skip }) => {
-    const [store, old] = [await connect(server.url), await connect(server.url, await importOf03({ skip }))]
+  test('a kept count is exact while the previous release writes', async ({ skip }) => {
+    const [store, old] = [
+      await connect(server.url),
+      await connect(server.url, await importOfPrevious({ skip })),
+    ]
     await fill(old, 'k/', 700)
     let isWriting = true
     const write = async (writer: Store, own: string) => {

@@ -11,8 +11,7 @@ import { openLottery, type RunReport } from './lottery.ts'
 import { ReplicatedPostgres } from './replicated-postgres.ts'
 import { facts, loadRelease, openBlocks, registers, type Report, sources, streams } from './reports.ts'
 
-/** Version 0.3.0, whose readers trust all that is committed. */
-const release = await cachedRelease('90648135')
+const release = await cachedRelease()
 const current = built('src/index.js')
 const faultCount = wholeNumber(
   'ALTHING_STANDBY_FAULTS',
@@ -119,7 +118,7 @@ async function audit(url: string, clients: readonly Child[]): Promise<string> {
 /** Lets every run end, and then looks for what a client was told and is no longer true. */
 async function auditRuns(url: string, clients: readonly Child[]): Promise<string> {
   const told = clients.flatMap((client) => runReportsOf(client))
-  await using althing = await open(url, { compatibility: '0.6', timeout: '2m' })
+  await using althing = await open(url, { timeout: '2m' })
   const lottery = openLottery(althing)
   const check = async (id: string): Promise<string[]> => {
     if ((await lottery.status(id)) === undefined) return [`${id} is gone`]
@@ -158,11 +157,8 @@ describe.skipIf(postgresUnavailable() ?? bouncerUnavailable()).each(routes)(
         const bouncer = route === 'behind PgBouncer' ? await PgBouncer.start(postgres, pooling) : undefined
         onTestFinished(() => killAllChildren().then(() => bouncer?.stop()))
         const url = bouncer?.url ?? urlAt(postgres.address)
-        // A process of 0.3 can exit when a listed host dies, so it keeps the single address.
-        const routeOf = {
-          old: [release.entry, url],
-          current: [current, route === 'through a list of hosts' ? urlAt(postgres.hostList) : url],
-        } as const
+        const routed = route === 'through a list of hosts' ? urlAt(postgres.hostList) : url
+        const routeOf = { old: [release.entry, routed], current: [current, routed] } as const
 
         // In every second series, the old version creates the schema.
         const steady = await prepare(routeOf.current, 5)
@@ -198,7 +194,7 @@ describe.skipIf(postgresUnavailable() ?? bouncerUnavailable()).each(routes)(
       const bouncer = route === 'behind PgBouncer' ? await PgBouncer.start(postgres, pooling) : undefined
       onTestFinished(() => killAllChildren().then(() => bouncer?.stop()))
       const url = bouncer?.url ?? urlAt(route === 'directly' ? postgres.address : postgres.hostList)
-      await (await open(url, { compatibility: '0.6', timeout: '2m' })).close()
+      await (await open(url, { timeout: '2m' })).close()
       const clients = ['worker', 'worker', 'caller'].map((role) =>
         Child.script(fixture('standby-workflows'), [url, role]),
       )

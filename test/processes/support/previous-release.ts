@@ -2,10 +2,8 @@ import { execFile } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
+import { newestRelease } from '../../compatibility/release-history.ts'
 import { packageFolder } from './package-folder.ts'
-
-/** The sources of the first release: disk format 2, version 3 of the messages between nodes. */
-const previousCommit = '9d9a9d4'
 
 /** A build of the release before this one. */
 export interface PreviousRelease {
@@ -23,7 +21,7 @@ const run = promisify(execFile)
  */
 export async function buildPreviousRelease(
   folder: string,
-  commit = previousCommit,
+  commit = newestRelease.commit,
 ): Promise<PreviousRelease | { readonly missing: string }> {
   try {
     await run('git', ['rev-parse', '--verify', '--quiet', `${commit}^{commit}`], {
@@ -44,7 +42,7 @@ export async function buildPreviousRelease(
 }
 
 /** Builds a release once, under `.cache`. A variable such as `ALTHING_RELEASE_9de544b` can name a built checkout instead. */
-export async function cachedRelease(commit = previousCommit): ReturnType<typeof buildPreviousRelease> {
+export async function cachedRelease(commit = newestRelease.commit): ReturnType<typeof buildPreviousRelease> {
   const checkout = process.env[`ALTHING_RELEASE_${commit}`]
   if (checkout !== undefined) return releaseIn(checkout)
   const cache = join(packageFolder, '.cache', 'built-releases')
