@@ -3,7 +3,6 @@ import type { World } from '../../src/core/contracts/world.ts'
 import { sleep } from './distant-store.ts'
 import type { Ledger, Run } from './ledger.ts'
 import type { Program, Work } from './program.ts'
-import { isAtLeast } from '../../src/core/contracts/compatibility.ts'
 
 type Self = ActorContext<{ last: string }>
 
@@ -14,18 +13,13 @@ export interface Place {
   nowMs(): number
 }
 
-/** Not enumerable, because 0.3 would refuse the option. */
-const withFailingCycles = <Options>(options: Options, value: true | undefined): Options =>
-  Object.defineProperty(options, 'failCycles', { value })
-
 /** The actor type that runs a program's work, and reports each run to the ledger. */
 export function openWorkers(
   service: ActorService,
-  { partitions, timeoutMs, retries }: Program,
+  { partitions, timeoutMs, attempts }: Program,
   place: Place,
 ) {
   const { host, world, ledger } = place
-  const isSafe = isAtLeast(world.compatibility, '0.5')
   const effects = {
     name: 'effects',
     add: async (run: number, { id = '' } = {}) => ledger.runs[run]?.effects.add(id),
@@ -55,7 +49,6 @@ export function openWorkers(
       work,
       retry,
       host,
-      isSafe,
       token: self.token,
       startMs: place.nowMs(),
       effects: new Set(),
@@ -79,19 +72,14 @@ export function openWorkers(
     return next === undefined ? 'answered' : await workers.call(next, 'ask', rest)
   }
 
-  const workers = service.open(
-    'workers',
-    withFailingCycles(
-      {
-        state: { last: '' },
-        partitions,
-        timeout: timeoutMs,
-        retry: { attempts: 2, backoff: 20, onThrow: retries },
-        targets: [effects],
-        methods: { work, ask, done: (self: Self) => self.list<string>('done').slice() },
-      },
-      isSafe ? undefined : true,
-    ),
-  )
+  const workers = service.open('workers', {
+    state: { last: '' },
+    partitions,
+    timeout: timeoutMs,
+    attempts,
+    backoff: 20,
+    targets: [effects],
+    methods: { work, ask, done: (self: Self) => self.list<string>('done').slice() },
+  })
   return workers
 }

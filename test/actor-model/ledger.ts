@@ -6,8 +6,6 @@ export interface Run {
   /** 1 for the user's retry of a call. */
   readonly retry: number
   readonly host: string
-  /** Its host has `compatibility: '0.5'` or later. */
-  readonly isSafe: boolean
   readonly token: number
   readonly startMs: number
   endMs?: number
@@ -115,8 +113,8 @@ export class Ledger {
   #checkMessage(work: Work, commits: number): void {
     const last = this.runsOf(work).at(-1)
     const dead = [...this.deadLetters, ...this.repaired.drop].filter((each) => each === work.name).length
-    const isRetried = this.#program.retries || work.via === 'timer'
-    const isDiscarded = last?.end === 'cancelled' || (last?.end === 'threw' && !isRetried && !last.isSafe)
+    const { attempts } = this.#program
+    const isDiscarded = last?.end === 'cancelled'
     const outcomes = commits + dead + Number(isDiscarded)
     const isErased = outcomes === 0 && this.#isDestroyed(work.actor)
     this.expect(outcomes === 1 || isErased, 'a tell or timer has exactly one outcome', [work.name, outcomes])
@@ -124,11 +122,11 @@ export class Ledger {
     const isUndisturbed = this.#program.steps.every(({ type }) => type === 'start' || type === 'drop')
     if (work.ending === 'throw' && isUndisturbed)
       this.expect(
-        this.runsOf(work).length === rounds * (isRetried ? 2 : 1),
+        this.runsOf(work).length === rounds * attempts,
         'only a replay runs a dead letter again',
         work.name,
       )
-    if (work.ending === 'commit' || (work.ending === 'throwOnce' && isRetried))
+    if (work.ending === 'commit' || (work.ending === 'throwOnce' && attempts > 1))
       this.expect(dead === 0, 'work that can succeed is no dead letter', work.name)
   }
 

@@ -1,4 +1,4 @@
-// Checks generated actor programs against a ledger. `--build` names another built checkout, such as an earlier release.
+// Checks generated actor programs against a ledger. `--build` names another built checkout.
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
@@ -14,7 +14,7 @@ const { values } = parseArgs({
 })
 const programs = wholeNumber('--programs', Number(values.programs), 1, 1e9)
 const first = wholeNumber('--seed', Number(values.seed), 0, 1e15)
-const build = { isEarlier: values.build !== '.' } as Build
+const build = {} as Build
 for (const entry of ['engines', 'blocks/actors', 'testing/world'])
   Object.assign(build, await import(pathToFileURL(resolve(values.build, `dist/src/${entry}/index.js`)).href))
 

@@ -65,13 +65,9 @@ class Scene {
   }
 
   #join(index: number): Promise<unknown> {
-    const compatibility = this.#random.pick([undefined, '0.5'] as const)
     return new Promise((resolve) =>
       this.#bed.spawn(`host${index}`, async (app) => {
-        const { owners } = openOwners(
-          this.#connect({ ...app, world: { ...app.world, compatibility } }),
-          this.#outside,
-        )
+        const { owners } = openOwners(this.#connect(app), this.#outside)
         resolve(await owners.host())
       }),
     )

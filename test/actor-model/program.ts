@@ -1,6 +1,4 @@
 import type { SeededRandom } from '../../src/testing/world/seeded-random.ts'
-import { newestRelease } from '../../src/core/contracts/compatibility.ts'
-import type { Compatibility } from '../../src/core/contracts/world.ts'
 
 /** What one call, tell or timer does. */
 export interface Work {
@@ -29,9 +27,7 @@ export type Action =
 export interface Program {
   readonly partitions: number
   readonly timeoutMs: number | undefined
-  readonly retries: boolean
-  /** The `compatibility` of the client, and of each host in turn. */
-  readonly settings: readonly Compatibility[]
+  readonly attempts: number
   /** An operator replays or drops all dead letters at these times. */
   readonly repairs: readonly { readonly type: 'replay' | 'drop'; readonly atMs: number }[]
   /** The store is away from this time on, for as long as `maxOutage` allows. */
@@ -54,7 +50,7 @@ export class ProgramGenerator {
     this.#timeoutMs = random.pick([undefined, 1_000, 600_000])
   }
 
-  program(setting: Compatibility): Program {
+  program(): Program {
     const random = this.#random
     const actions = [
       ...this.#some(2, 4, () => this.#start()),
@@ -74,10 +70,9 @@ export class ProgramGenerator {
     return {
       partitions: random.pick([1, 2]),
       timeoutMs: this.#timeoutMs,
-      retries: random.chance(0.5),
+      attempts: random.pick([1, 2]),
       steps: steps.sort((a, b) => a.atMs - b.atMs),
       outageAtMs: isCalm ? random.pick([5, 20, 40, 300, 605]) : undefined,
-      settings: random.pick([[setting], [setting, newestRelease], [newestRelease, setting]]),
       repairs: this.#some(0, 2, () => ({
         type: random.pick(['replay', 'drop'] as const),
         atMs: random.integer(50, 1_500),

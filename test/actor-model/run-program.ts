@@ -1,20 +1,16 @@
 import type { ActorHost, ActorService } from '../../src/blocks/actors/index.ts'
 import { clientOn } from '../../src/blocks/althing.ts'
-import { isAtLeast } from '../../src/core/contracts/compatibility.ts'
 import { ifError } from '../../src/core/contracts/errors.ts'
 import type { Store } from '../../src/core/contracts/store.ts'
 import type { World } from '../../src/core/contracts/world.ts'
-import { releaseOfSeed } from '../../src/testing/recipe-simulation/recipe-configuration.ts'
 import type { SimulatedProcess, Simulation } from '../../src/testing/world/index.ts'
 import { distantStore, sleep } from './distant-store.ts'
 import { openWorkers } from './interpreter.ts'
 import { Ledger, type Reply, type Stop } from './ledger.ts'
 import { type Action, outageMs, type Program, ProgramGenerator, type Work } from './program.ts'
 
-/** The exports under test, from this checkout or from an earlier release. */
+/** The exports under test, from the sources or from a build. */
 export interface Build {
-  /** It has neither `erase` nor `maxOutage`. */
-  readonly isEarlier?: boolean
   openLocalStore(options: { readonly world: World }): Promise<Store>
   readonly ActorService: typeof ActorService
   readonly Simulation: typeof Simulation
@@ -34,7 +30,7 @@ const messageOf = (error: unknown): string => (error as Error).message
 /** Generates the program of this seed, runs it and checks its ledger. */
 export async function runProgram(build: Build, seed: number): Promise<{ program: Program; ledger: Ledger }> {
   const simulation = new build.Simulation({ seed, logCapacity: 0 })
-  const program = new ProgramGenerator(simulation.random('program')).program(releaseOfSeed(seed))
+  const program = new ProgramGenerator(simulation.random('program')).program()
   const ledger = new Ledger(program)
   let isOver = false
   simulation.process('client', async (world) => {
@@ -71,7 +67,6 @@ class Scene {
   readonly #machines: Machine[] = []
   readonly #onTxn = new Map<string, () => void>()
   #isAway = false
-  #opened = 0
 
   constructor(setting: Setting) {
     this.#setting = setting
@@ -90,7 +85,7 @@ class Scene {
       ledger.lists.set(id, await this.#workers.call(id, 'done'))
     const letters = await this.#workers.deadLetters()
     ledger.deadLetters = letters.map(nameOf)
-    if (this.#setting.build.isEarlier !== true) await this.#erase('a')
+    await this.#erase('a')
   }
 
   async #repair(type: 'replay' | 'drop'): Promise<void> {
@@ -102,8 +97,8 @@ class Scene {
   }
 
   async #outage(): Promise<void> {
-    const { build, program, world } = this.#setting
-    if (program.outageAtMs === undefined || build.isEarlier === true) return
+    const { program, world } = this.#setting
+    if (program.outageAtMs === undefined) return
     await sleep(world, program.outageAtMs)
     this.#isAway = true
     await sleep(world, outageMs)
@@ -133,11 +128,10 @@ class Scene {
     const isAway = () => this.#isAway && host !== 'client'
     const onTxn = () => this.#onTxn.get(host)?.()
     const [store, home] = stores.map((each) => distantStore(each, given, onTxn, isAway)) as [Store, Store]
-    const compatibility = program.settings[this.#opened++ % program.settings.length]
-    const calm = program.hostsShareMachine || !isAtLeast(compatibility, '0.5') ? undefined : 0
-    const options = { compatibility, maxOutage: program.outageAtMs === undefined ? calm : outageMs }
+    const calm = program.hostsShareMachine ? undefined : 0
+    const options = { maxOutage: program.outageAtMs === undefined ? calm : outageMs }
     const engine = { store, world: given }
-    const parts = build.isEarlier ? engine : clientOn(engine, 'althing', options).parts
+    const { parts } = clientOn(engine, 'althing', options)
     const { world } = parts
     const service = new build.ActorService({ ...parts, openHome: async () => home })
     return openWorkers(service, program, { host, world, ledger, nowMs: () => simulation.nowMs })

@@ -28,7 +28,7 @@ describe('bad input', () => {
     [{ watched: ['nothing'] }, 'watched'],
     [{ timeout: '2d' }, 'timeout'],
     [{ readOnly: ['nothing'] }, 'readOnly'],
-    [{ retry: { attempts: 0 } }, 'retry.attempts'],
+    [{ attempts: 0 }, 'attempts'],
     [{ targets: ['mail'] }, 'targets'],
     [{ version: 2 }, 'migrate'],
     [{ idle: '1s' }, 'idle'],
@@ -50,11 +50,11 @@ describe('bad input', () => {
         ['method', () => counters.call('a', 'toString' as never)],
         ['input', () => counters.call('a', 'add', 1n as never)],
         ['key', () => counters.call('a', 'get', undefined, { key: '' })],
-        ['timeoutMs', () => counters.call('a', 'get', undefined, { timeoutMs: 60_001 })],
+        ['timeout', () => counters.call('a', 'get', undefined, { timeout: 60_001 })],
         ['advertise', () => counters.host({ listen: '0.0.0.0:0' })],
         ['ttl', () => counters.host({ ttl: 1 })],
         ['linger', () => counters.host({ linger: '2s' })],
-        ['awakeMax', () => counters.host({ awakeMax: 0 })],
+        ['maxAwake', () => counters.host({ maxAwake: 0 })],
       ]
       for (const [field, attempt] of attempts)
         await expect(attempt()).rejects.toMatchObject({ code: 'invalid-argument', details: { field } })
@@ -120,7 +120,7 @@ describe('waiting', () => {
     await simulate(async (app) => {
       const counters: Counters = openCounters(app, {
         run: (self): unknown =>
-          self.id === 'a' ? counters.call('b', 'run') : counters.call('a', 'add', 1, { timeoutMs: 500 }),
+          self.id === 'a' ? counters.call('b', 'run') : counters.call('a', 'add', 1, { timeout: 500 }),
       })
       await counters.host()
       await expect(counters.call('a', 'run')).rejects.toMatchObject({
@@ -143,7 +143,7 @@ describe('waiting', () => {
       })
       await counters.host()
       await expect(counters.call('a', 'run')).rejects.toMatchObject({ code: 'timeout', outcome: 'unknown' })
-      expect(await counters.call('a', 'get', undefined, { timeoutMs: 60_000 })).toBe(0)
+      expect(await counters.call('a', 'get', undefined, { timeout: 60_000 })).toBe(0)
       expect(lost?.aborted).toBe(true)
     })
   })
@@ -182,11 +182,11 @@ describe('waiting', () => {
 })
 
 describe('sleep', () => {
-  test('comes after the idle time, and takes the least recently used beyond awakeMax', async () => {
+  test('comes after the idle time, and takes the least recently used beyond maxAwake', async () => {
     await simulate(async (app) => {
       const slept: string[] = []
       const counters = openCounters(app, { sleep: ({ id }) => void slept.push(id) })
-      const host = await counters.host({ idle: '20s', awakeMax: 2 })
+      const host = await counters.host({ idle: '20s', maxAwake: 2 })
       for (const id of ['a', 'b', 'a', 'c']) {
         await counters.call(id, 'add', 1)
         await sleep(app.world, 2_000)
@@ -205,7 +205,7 @@ describe('sleep', () => {
       const counters: Counters = openCounters(app, {
         sleep: ({ id }) => void (id === 'a' && calls.push(counters.call('b', 'add', 1))),
       })
-      await counters.host({ awakeMax: 1 })
+      await counters.host({ maxAwake: 1 })
       await counters.call('a', 'get')
       await Promise.all([counters.call('b', 'add', 1), ...calls])
       expect(await counters.call('b', 'get')).toBe(2)

@@ -113,7 +113,7 @@ describe('an actor', () => {
 
   test('is listed by prefix, and leaves no key when it is destroyed', async () => {
     await withBed(async (app) => {
-      const { counters, inside, script } = await hostScripted(app, { retry: { attempts: 1, onThrow: true } })
+      const { counters, inside, script } = await hostScripted(app, { attempts: 1 })
       await using _ = counters
       await counters.call('eu/李', 'add', 1)
       await inside('eu/a', (self) => self.list('x').push(1))

@@ -1,122 +1,96 @@
-import { describe, expect, test } from 'vitest'
-import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
+import { expect, test } from 'vitest'
+import { simulate, sleep } from '../../core/block/test-bed.test-support.ts'
+import { prefixRange } from '../../core/base/bytes.ts'
+import { recordIn } from '../../core/block/key-operations.ts'
 import { refusal } from '../../core/contracts/errors.ts'
-import type { World } from '../../core/contracts/world.ts'
-import { hostScripted, idsOf, openCounters } from './actors.test-support.ts'
+import { type Counter, hostScripted, idsOf, openCounters } from './actors.test-support.ts'
 
-const under = (app: App, compatibility: World['compatibility']): App => ({
-  ...app,
-  world: { ...app.world, compatibility },
-})
+test('a tell that throws once is retried', () =>
+  simulate(async (app) => {
+    const { script } = await hostScripted(app)
+    const caller = openCounters(app)
+    let runs = 0
+    await caller.tell(
+      'ada',
+      'run',
+      script(() => ++runs > 1 || Promise.reject(new Error('503'))),
+    )
+    await sleep(app.world, 5_000)
+    expect([runs, (await caller.deadLetters()).length]).toEqual([2, 0])
+  }))
 
-describe.each([
-  ['0.4', '0.4', false],
-  ['0.5', '0.4', true],
-  ['0.4', '0.5', true],
-] as const)('a caller under %s and a host under %s', (callerSetting, hostSetting, isSafe) => {
-  test('a tell that throws once', () =>
-    simulate(async (app) => {
-      const { script } = await hostScripted(under(app, hostSetting))
-      const caller = openCounters(under(app, callerSetting))
-      let runs = 0
-      await caller.tell(
-        'ada',
-        'run',
-        script(() => ++runs > 1 || Promise.reject(new Error('503'))),
-      )
-      await sleep(app.world, 5_000)
-      expect([runs, (await caller.deadLetters()).length]).toEqual(isSafe ? [2, 0] : [1, 1])
-    }))
+test('a stored tell asks a host of 0.7 to retry it, whatever its setting', () =>
+  simulate(async (app) => {
+    await openCounters(app).tell('ada', 'add', 1)
+    const { kvs } = await app.store.range(prefixRange('/althing/actors/counters/mail/'))
+    expect(kvs.map((kv) => recordIn(kv))).toMatchObject([{ isRetried: true }])
+  }))
 
-  test('a key that is repeated after two minutes', () =>
-    simulate(async (app) => {
-      await hostScripted(under(app, hostSetting))
-      const caller = openCounters(under(app, callerSetting))
-      const add = async () => [
-        await caller.call('ada', 'add', 1, { key: 'k' }),
-        await caller.call('bob', 'add', 1, { key: 'k', keepKey: false }),
-      ]
-      await add()
-      await sleep(app.world, 120_000)
-      expect(await add()).toEqual([isSafe ? 1 : 2, 2])
-    }))
-})
+test('a cycle of calls fails', () =>
+  simulate(async (app) => {
+    const { counters, inside } = await hostScripted(app)
+    const cycle = inside('ada', () => counters.call('ada', 'get'))
+    await expect(cycle).rejects.toThrow('counters/ada.get ->')
+  }))
 
-describe.each([
-  ['0.4', false],
-  ['0.5', true],
-] as const)('under %s', (setting, isSafe) => {
-  test('a cycle of calls', () =>
-    simulate(async (app) => {
-      const { counters, inside } = await hostScripted(under(app, setting))
-      const cycle = inside('ada', () => counters.call('ada', 'get'))
-      await expect(cycle).rejects.toThrow(isSafe ? 'counters/ada.get ->' : 'timed out')
-    }))
+test('a tell and a timer that a circuit breaker refuses for a minute use up no attempt', () =>
+  simulate(async (app) => {
+    const { counters, script, inside } = await hostScripted(app, {
+      attempts: 2,
+      backoff: 10,
+    })
+    const closesMs = app.world.clock.wallMs() + 60_000
+    const input = script((self) => {
+      if (app.world.clock.wallMs() < closesMs) throw refusal('unavailable', 'open', { by: 'breaker' })
+      self.set('count', self.state.count + 1)
+    })
+    await inside('ada', (self) => {
+      self.tell('ada', 'run', input)
+      self.timers.set('run', { after: 1, input })
+    })
+    await sleep(app.world, 100_000)
+    expect([await counters.call('ada', 'get'), (await counters.deadLetters()).length]).toEqual([2, 0])
+  }))
 
-  test('a tell that is not to be retried', () =>
-    simulate(async (app) => {
-      const { counters, script } = await hostScripted(under(app, setting), { retry: { onThrow: false } })
-      await openCounters(under(app, '0.5')).tell(
-        'ada',
-        'run',
-        script(() => Promise.reject(new Error('no'))),
-      )
-      await sleep(app.world, 3_000)
-      expect(await counters.deadLetters()).toMatchObject(isSafe ? [{ attempts: 1 }] : [])
-    }))
+test('a read-only method sees no list item of a later commit', () =>
+  simulate(async (app) => {
+    const { counters, script, inside } = await hostScripted(app, { readOnly: ['run'] })
+    const reading = inside('ada', async (self) => {
+      await sleep(app.world, 2_000)
+      return await self.list('done').slice()
+    })
+    await sleep(app.world, 500)
+    await counters.tell(
+      'ada',
+      'run',
+      script((self) => self.list('done').push(1)),
+    )
+    expect(await reading).toEqual([])
+    expect(await inside('ada', (self) => self.list('done').slice())).toEqual([1])
+  }))
 
-  test('a tell and a timer that a circuit breaker refuses for a minute', () =>
-    simulate(async (app) => {
-      const { counters, script, inside } = await hostScripted(under(app, setting), {
-        attempts: 2,
-        backoff: 10,
-      })
-      const closesMs = app.world.clock.wallMs() + 60_000
-      const input = script((self) => {
-        if (app.world.clock.wallMs() < closesMs) throw refusal('unavailable', 'open', { by: 'breaker' })
-        self.set('count', self.state.count + 1)
-      })
-      await inside('ada', (self) => {
-        self.tell('ada', 'run', input)
-        self.timers.set('run', { after: 1, input })
-      })
-      await sleep(app.world, 100_000)
-      expect([await counters.call('ada', 'get'), (await counters.deadLetters()).length]).toEqual(
-        isSafe ? [2, 0] : [0, 2],
-      )
-    }))
-
-  test('a read-only method beside a commit', () =>
-    simulate(async (app) => {
-      const { counters, script, inside } = await hostScripted(under(app, setting), { readOnly: ['run'] })
-      const reading = inside('ada', async (self) => {
-        await sleep(app.world, 2_000)
-        return await self.list('done').slice()
-      })
-      await sleep(app.world, 500)
-      await counters.tell(
-        'ada',
-        'run',
-        script((self) => self.list('done').push(1)),
-      )
-      expect(await reading).toEqual(isSafe ? [] : [1])
-      expect(await inside('ada', (self) => self.list('done').slice())).toEqual([1])
-    }))
-})
-
-test.each([{ compatibility: '0.5' }, { keepDates: true }] as const)(
-  'a host without %o writes back the dates that it has read',
-  (setting) =>
-    simulate(async (app) => {
-      const first = await hostScripted({ ...app, world: { ...app.world, ...setting } })
-      await first.inside('ada', (self) => self.set('notes', [new Date(0) as never]))
-      await first.host.close()
-      const second = await hostScripted(app)
-      await second.counters.call('ada', 'note', 'more')
-      expect(await second.counters.peek([{ id: 'ada', field: 'notes' }])).toEqual([[new Date(0), 'more']])
-      await expect(second.counters.call('ada', 'note', new Date(1) as never)).rejects.toThrow('a Date')
-    }),
-)
+test('the state and the input of a timer keep their types at the next host, and as a dead letter', () =>
+  simulate(async (app) => {
+    const value = { at: new Date(0), count: 5n, tags: new Set(['a']), bytes: Buffer.of(1) }
+    const seen: unknown[] = []
+    const run = (self: Counter, input: unknown) => {
+      if (input === 'set') {
+        self.set('notes', [value.at, value.count] as never)
+        return self.timers.set('run', { after: '5s', input: value })
+      }
+      if (seen.push(input) === 1) throw new Error('once')
+    }
+    const counters = openCounters(app, { run, attempts: 1 })
+    const first = await counters.host()
+    await counters.call('ada', 'run', 'set')
+    await first.close()
+    await counters.host()
+    await sleep(app.world, 7_000)
+    for (const { id } of await counters.deadLetters()) await counters.replayDeadLetter(id)
+    await sleep(app.world, 2_000)
+    expect(seen).toEqual([value, value])
+    expect(await counters.call('ada', 'notes')).toEqual([value.at, value.count])
+  }))
 
 test('calls take a timeout as text, and lists work with for await', () =>
   simulate(async (app) => {

@@ -22,7 +22,7 @@ function openOrders(app: App, store = app.store) {
   const orders = new ActorService({ ...app, store, topics: () => topics }).open('orders', {
     state: {},
     targets: [queue, workflow, topic],
-    retry: { attempts: 2 },
+    attempts: 2,
     methods: {
       place(self, number: number) {
         self.addJob(queue, number)

@@ -118,7 +118,7 @@ describe('a write', () => {
       })
       const first = openCounters(change(app))
       await first.host()
-      void failureOf(first.call('a', 'add', 1, { timeoutMs: 500 }))
+      void failureOf(first.call('a', 'add', 1, { timeout: 500 }))
       await eventually(app.world, () => expect(late).toBeDefined())
       // The former owner's lease lives on, so only the comparison of the owner can stop its write.
       await app.store.txn({
@@ -183,7 +183,7 @@ describe('a host', () => {
       let stale: Promise<number> | undefined
       // This timer is due before those that would tell the host of its loss.
       first.app.world.timers.after(20, () => {
-        stale = first.counters.call('a', 'get', undefined, { timeoutMs: 60_000 })
+        stale = first.counters.call('a', 'get', undefined, { timeout: 60_000 })
       })
       await sleep(app.world, 10)
       bed.process('first').pause()
@@ -253,7 +253,7 @@ describe('a host', () => {
       expect(first.host.awake).toBe(0)
       mend()
       await second.close()
-      expect(await counters.call('a', 'get', undefined, { timeoutMs: 60_000 })).toBe(2)
+      expect(await counters.call('a', 'get', undefined, { timeout: 60_000 })).toBe(2)
     })
   })
 
@@ -303,7 +303,7 @@ describe('a host', () => {
     })
   })
 
-  test('of an older release keeps the tells that it has no method for', async () => {
+  test('with older code keeps the tells that it has no method for', async () => {
     await simulate(async (app) => {
       const older = new ActorService(app).open('counters', { state: {}, methods: { get: () => 0 } })
       const host = await older.host()

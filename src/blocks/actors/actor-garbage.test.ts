@@ -9,7 +9,7 @@ const rounds = 100
 const width = 8
 
 async function expectInputsToDieYoung(way: 'write' | 'read' | 'tell'): Promise<void> {
-  await using althing = await open('memory:', { compatibility: '0.6', logger: { log() {} } })
+  await using althing = await open('memory:', { logger: { log() {} } })
   let left = 0
   let round = createDeferred<void>()
   const take = async (_self: unknown, _input: string): Promise<void> => {
@@ -25,7 +25,7 @@ async function expectInputsToDieYoung(way: 'write' | 'read' | 'tell'): Promise<v
   const send = (i: number): Promise<unknown> =>
     way === 'tell'
       ? actors.tell(`sink-${i}`, 'write', payload())
-      : actors.call(way === 'read' ? 'sink' : `sink-${i}`, way, payload(), { timeoutMs: 60_000 })
+      : actors.call(way === 'read' ? 'sink' : `sink-${i}`, way, payload(), { timeout: 60_000 })
   const run = async (count: number): Promise<void> => {
     for (let done = 0; done < count; done++) {
       left = width

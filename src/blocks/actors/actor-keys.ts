@@ -1,7 +1,7 @@
 // What the store holds of one kind, under /althing/actors/NAME/. The actors' own parts lie under the kind's prefix.
 //
 //     kind                     the settings that all processes share
-//     parts                    the state's fields. Only hosts of 0.1 and 0.2 overwrite it
+//     parts                    the state's first fields
 //     live/schema              present once the fields or the version have changed
 //     live/owns/KIND/NAME      present once an actor waits for endings of that workflow or queue
 //     live/hosts/HOST          a host's address                           on the host's lease
@@ -11,7 +11,7 @@
 //     figures/HOST             how many actors are awake                  on the host's lease
 //     gates/HOST/LANE          the number of the last write               on the host's lease
 //     receipts/HOST/MASK/WRITE keys and results of the calls in a write   on a lease that nobody renews
-//                              MASK names the host's partitions. Hosts of 0.1 and 0.2 omit and ignore it
+//                              MASK names the host's partitions
 //     receipts/-HOST/MASK/WRITE  a summary of the records from there on   on a lease that nobody renews
 //     results/HASH             the result of a call whose key must last   on a lease that nobody renews
 //     results/.ACTOR.HASH      empty; lists that result for an erasure    on the same lease
@@ -74,18 +74,18 @@ export interface SchemaRecord {
 export interface HostRecord extends ProcessRecord {
   /** For callers without peer keys. Usually the same as `tlsAddress`. */
   readonly address: string
-  /** Where it accepts its peer key. Absent for hosts of releases 0.1 and 0.2. */
+  /** Where it accepts its peer key. Absent where the runtime has no peer keys. */
   readonly tlsAddress?: string | undefined
   /** Callers prove that they have read it. */
   readonly secret: string
   /** Callers without peer keys encrypt their frames, which may leave the machine. */
   readonly isSealed: boolean
-  /** Absent for hosts of older releases, which close silent connections. */
-  readonly acceptsMonitors?: boolean | undefined
+  /** Always written: hosts of the previous release monitor only those that have it. */
+  readonly acceptsMonitors?: true
   /** Its `Network.stackId`. Absent with `advertise` or a fixed port, which a successor may be about to bind. */
   readonly stackId?: string | undefined
-  /** Absent for hosts of 0.1 and 0.2, which also ignore pins, finishing actors and `isLeaving`. */
-  readonly methods?: readonly string[] | undefined
+  /** Includes the built-in methods. During a deploy, they differ between hosts. */
+  readonly methods: readonly string[]
   readonly version?: number | undefined
   /** It takes no partitions, and only finishes its running methods. */
   readonly isLeaving?: boolean | undefined
@@ -107,13 +107,13 @@ export interface MailRecord {
   readonly id: string
   readonly method: string
   readonly input?: unknown
-  /** The user's key, which calls share. Hosts before 0.7 ignore it. */
+  /** The user's key, which calls share. */
   readonly key?: string | undefined
   /** The sender. A failing tell delays only later ones with the same sender and receiver. */
   readonly from?: string
-  /** It replays a timer, so it is retried if its method throws. */
+  /** It replays a timer. */
   readonly isTimer?: boolean
-  /** Its sender retries tells that throw. Hosts before 0.5 ignore it. */
+  /** Always written: without it, a host of the previous release may not retry a tell that throws. */
   readonly isRetried?: true | undefined
   readonly traceparent?: string
   /** The tells in a row that have carried this trace, this one included. */
@@ -130,8 +130,8 @@ export interface EffectRecord {
   readonly settings?: object
   /** The time of the call, if a `delay` counts from there. */
   readonly atMs?: number | undefined
-  /** For owned work. Hosts before 0.5 would start it without its owner, so `target` then names nothing. */
-  readonly onEnd?: { readonly target: string; readonly method: string } | undefined
+  /** For owned work. */
+  readonly onEnd?: { readonly method: string } | undefined
   readonly traceparent?: string | undefined
 }
 
@@ -239,8 +239,4 @@ export function sortable(number: number): string {
 
 export function orderOf(key: string): string {
   return key.slice(key.lastIndexOf('/') + 1)
-}
-
-export function targetOf({ onEnd, target }: EffectRecord): string {
-  return onEnd?.target ?? target
 }

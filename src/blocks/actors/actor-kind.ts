@@ -1,11 +1,7 @@
 import { isDate } from '../../core/base/any-realm.ts'
-import { type JsonDialect, keepsDate, keepsTypes, withoutTypes } from '../../core/base/exact-json.ts'
 import { type WorkPort, workPorts } from '../../core/block/owned-work.ts'
 import { checkOptionNames } from '../../core/contracts/call-options.ts'
-import { valueDialects } from '../../core/contracts/values.ts'
 import { byteStringFromText } from '../../core/base/bytes.ts'
-import type { World } from '../../core/contracts/world.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
@@ -41,7 +37,7 @@ const optionNames = [
     'attempts',
     'backoff',
   ],
-  ...['timeout', 'readOnly', 'retry', 'targets', 'version', 'migrate', 'copyValues', 'failCycles'],
+  ...['timeout', 'readOnly', 'targets', 'version', 'migrate', 'copyValues'],
 ]
 const targetVerbs = { job: 'add', workflow: 'start', publish: 'publish' } as const
 
@@ -56,16 +52,7 @@ export class ActorKind {
   /** `undefined`: the number that the store has, or the default. */
   readonly partitions: number | undefined
   readonly watched: readonly string[]
-  /** Otherwise only the keys of sagas outlast their receipts. */
-  readonly keepsAllKeys: boolean
-  /** The default of a call's `keepKey`. */
-  readonly keepsKeys: boolean
   readonly keepKeysMs: number
-  readonly dialect: JsonDialect
-  /** A value that another process or block could not take is refused at once. */
-  readonly checksValues: boolean
-  /** Tells, timers and effects refuse an input that JSON would change. */
-  readonly refusesLoss: boolean
   readonly defaults: AnyState
   /** Each part, with the start of its keys. */
   readonly parts: ReadonlyMap<string, string>
@@ -79,31 +66,21 @@ export class ActorKind {
   readonly callMs: number
   readonly maxCallMs: number
   readonly readOnly: ReadonlySet<string>
-  /** Read-only methods keep the bounds that lists had at their start. */
-  readonly isolatesReaders: boolean
   readonly retry: RetryPolicy
-  /** The definition says how to retry, which outranks a sender's setting. */
-  readonly hasPolicy: boolean
   readonly version: number
   readonly migrate: AnyOptions['migrate']
   readonly copiesValues: boolean
-  readonly failsCycles: boolean
-  /** Tells are handled as in 0.2: a throw discards one, and a failed wake costs it no attempt. */
-  readonly hasPlainTells: boolean
-  /** A tell that is not retried leaves no dead letter. With a policy, only `onThrow: false` has such tells. */
-  readonly discardsTells: boolean
   /** Of the targets that are Althing's own workflows and queues. */
   readonly ports: readonly WorkPort[]
-  readonly delaysFromCall: boolean
   readonly #targets: readonly ActorTarget[]
   readonly #schemas: ReadonlyMap<string, StandardSchema>
 
-  constructor(name: string, options: AnyOptions, world: Pick<World, 'compatibility' | 'keepDates'> = {}) {
+  constructor(name: string, options: AnyOptions) {
     this.name = name
     this.keys = new ActorKeys(name)
     checkOptionNames(options, optionNames)
     const { state, methods, wake, sleep, partitions, migrate } = options
-    const { copyValues = false, failCycles = !keeps(world, 'call-cycles') } = options
+    const { copyValues = false } = options
     const { prefix = `/actors/${keySegment('name', name)}/` } = options
     if (checkedPrefix(prefix).startsWith('/althing/'))
       throw invalidArgument('prefix', prefix, "outside of '/althing/'")
@@ -117,14 +94,9 @@ export class ActorKind {
     if (this.timeoutMs > 86_400_000) throw invalidArgument('timeout', options.timeout, 'at most 1d')
     this.callMs = 15_000 + (this.hasTimeout ? this.timeoutMs : 0)
     this.maxCallMs = Math.max(60_000, this.hasTimeout ? 10 * this.timeoutMs : 0)
-    this.keepsAllKeys = options.keepKeysFor !== undefined || this.hasTimeout
-    this.keepsKeys = !keeps(world, 'call-keys')
     const keepKeysMs = durationArgument('keepKeysFor', options.keepKeysFor ?? '1d', 1)
     this.keepKeysMs = Math.max(keepKeysMs, this.hasTimeout ? this.maxCallMs : 0)
-    this.dialect = valueDialects.internal
-    this.checksValues = !keeps(world, 'local-values')
-    this.refusesLoss = !keeps(world, 'lost-values')
-    this.defaults = frozenJson('state', { ...state }, this.dialect)
+    this.defaults = frozenJson('state', { ...state })
     this.#schemas = checkedSchemas('schemas', options.schemas ?? {})
     this.methods = checkedMethods(methods, this.#schemas)
     if (wake !== undefined) assertFunction('wake', wake)
@@ -132,23 +104,14 @@ export class ActorKind {
     this.wake = wake
     this.sleep = sleep
     this.readOnly = new Set(namesAmong('readOnly', options.readOnly, this.methods, 'methods'))
-    this.isolatesReaders = !keeps(world, 'read-only-lists')
-    // Definitions written for 0.2 have neither option, and may rely on a throw to discard a tell.
-    const hasPolicy = this.hasTimeout || (options.retry ?? options.attempts ?? options.backoff) !== undefined
-    this.hasPolicy = hasPolicy
-    this.retry = new RetryPolicy(world, options, hasPolicy)
-    this.hasPlainTells = !hasPolicy && keeps(world, 'tell-retries')
-    this.discardsTells = this.hasPlainTells || (hasPolicy && keeps(world, 'throwing-tells'))
+    this.retry = new RetryPolicy(options)
     this.version = wholeNumber('version', options.version ?? 1, 1, Number.MAX_SAFE_INTEGER)
     if (migrate !== undefined || this.version > 1) assertFunction('migrate', migrate)
     this.migrate = migrate
     if (typeof copyValues !== 'boolean') throw invalidArgument('copyValues', copyValues, 'true or false')
     this.copiesValues = copyValues
-    if (typeof failCycles !== 'boolean') throw invalidArgument('failCycles', failCycles, 'true or false')
-    this.failsCycles = failCycles
     this.#targets = checkedTargets(options.targets)
     this.ports = this.#targets.flatMap((target) => workPorts.get(target) ?? [])
-    this.delaysFromCall = !keeps(world, 'effect-delay')
   }
 
   /** Throws `invalid-argument` unless `targets` has it. */
@@ -227,7 +190,7 @@ function withValidInput(schema: StandardSchema, input: unknown, use: (valid: unk
  * Freezes a value and all that it holds, so that nothing changes the state behind the store's back. Throws `invalid-argument` for a value that would come back
  * from the store as something else.
  */
-export function frozenJson<T>(field: string, value: T, dialect: JsonDialect, depth = 0): T {
+export function frozenJson<T>(field: string, value: T, depth = 0): T {
   if (typeof value !== 'object') {
     const isJson =
       typeof value === 'number'
@@ -246,24 +209,16 @@ export function frozenJson<T>(field: string, value: T, dialect: JsonDialect, dep
   if (value === null || Object.isFrozen(value)) return value
   if (depth > depthMax)
     throw invalidArgument(field, 'circular or too deep', `JSON of at most ${depthMax} levels`)
-  const hasTypes = keepsTypes(dialect)
   if (Array.isArray(value)) {
     for (let i = 0; i < value.length; i++)
-      if (frozenJson(hasTypes ? `${field}[${i}]` : field, value[i], dialect, depth + 1) === undefined)
+      if (frozenJson(`${field}[${i}]`, value[i], depth + 1) === undefined)
         throw invalidArgument(`an item in ${field}`, undefined, 'JSON')
-  } else if (isRecord(value))
-    for (const key in value) frozenJson(hasTypes ? `${field}.${key}` : field, value[key], dialect, depth + 1)
-  else if (hasTypes && ['Map', 'Set'].includes(value.constructor.name)) {
-    frozenJson(field, [...(value as unknown as Iterable<unknown>)], dialect, depth)
+  } else if (isRecord(value)) for (const key in value) frozenJson(`${field}.${key}`, value[key], depth + 1)
+  else if (['Map', 'Set'].includes(value.constructor.name)) {
+    frozenJson(field, [...(value as unknown as Iterable<unknown>)], depth)
     Object.defineProperties(value, frozenMethods)
   } else if (!isDate(value))
     throw invalidArgument(`a value in ${field}`, `a ${value.constructor.name}`, 'JSON')
-  else if (!keepsDate(withoutTypes(dialect), value))
-    throw invalidArgument(
-      `a value in ${field}`,
-      'a Date',
-      "JSON, unless you pass compatibility: '0.7' or keepDates: true to open()",
-    )
   return Object.freeze(value)
 }
 

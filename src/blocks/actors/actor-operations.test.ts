@@ -26,20 +26,14 @@ test('an operator finds an actor by its id, and pages through its lists and maps
     await expect(readLayout(app.store, 'conters')).rejects.toThrow('did you mean "counters"')
   }))
 
-test.each([
-  ['0.4', '5s'],
-  ['0.5', 0],
-] as const)("under %s, a replay can be previewed, and keeps the job's id and key", (compatibility, delay) =>
+test("a replay can be previewed, and keeps the job's id and key", () =>
   simulate(async (app) => {
     const added: object[] = []
     const mail = {
       name: 'mail',
       add: async (_: string, options = {}) => added.push(options) > 1 || Promise.reject(new Error('full')),
     }
-    const { inside } = await hostScripted(
-      { ...app, world: { ...app.world, compatibility } },
-      { targets: [mail], attempts: 1 },
-    )
+    const { inside } = await hostScripted(app, { targets: [mail], attempts: 1 })
     await inside('ada', (self) => self.addJob(mail, 'hi', { key: 'ada', delay: '5s' }))
     await sleep(app.world, 6_000)
     const replay = (dryRun: boolean) =>
@@ -47,6 +41,5 @@ test.each([
     expect((await replay(true)).targets).toEqual([{ type: 'job', target: 'mail', count: 1 }])
     expect((await replay(false)).ids).toHaveLength(1)
     await sleep(app.world, 2_000)
-    expect(added.slice(1)).toEqual([{ ...added[0], key: 'ada', delay }])
-  }),
-)
+    expect(added.slice(1)).toEqual([{ ...added[0], key: 'ada', delay: 0 }])
+  }))

@@ -12,7 +12,7 @@ import {
 import { expectLevelGoodput, offerSpike, successShare } from '../../testing/world/load-spike.test-support.ts'
 import { type Counter, idsOf, openCounters, spawnHost } from './actors.test-support.ts'
 
-const options = { timeoutMs: 2_000 }
+const options = { timeout: 2_000 }
 const loads = [
   { name: 'many actors', actors: 100 },
   { name: 'a hot actor', actors: 1 },
@@ -76,7 +76,7 @@ test.each([150, 300])('a host whose other work takes %i ms a turn stops shedding
       for (let turn = 0; turn < turns; turn++) {
         for (let i = 0; i < perTurn; i++) {
           compute(turnMs / perTurn)
-          calls.push(failureOf(host.counters.call(`a${i % 20}`, 'run', '', { timeoutMs: 5_000 })))
+          calls.push(failureOf(host.counters.call(`a${i % 20}`, 'run', '', { timeout: 5_000 })))
         }
         await sleep(host.app.world, 1)
       }

@@ -1,4 +1,3 @@
-import type { AsyncContext } from '../../core/base/async-context.ts'
 import type { OpenHome } from '../../core/block/operation.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import { beginOperation, type Operation } from '../../core/contracts/tracing.ts'
@@ -18,8 +17,6 @@ export interface ActorParts {
   readonly topics?: (() => TopicService) | undefined
   /** The host has returned during a shutdown. It serves calls, but starts no tells or timers. */
   readonly isStandIn?: boolean
-  /** For the user's functions, unless a local caller brings its own. */
-  readonly context: AsyncContext
 }
 
 /** A call or a tell on its way through a host. It gets exactly one of the four answers. */
@@ -35,8 +32,6 @@ export interface Request {
   readonly input: unknown
   /** The user's key. */
   readonly key: string | undefined
-  /** `undefined` leaves it to the host. */
-  readonly keepsKey?: boolean | undefined
   /** An earlier attempt may have had its effect. */
   readonly isRepeat: boolean
   /** Monotonic. The method does not start after it. */
@@ -44,7 +39,7 @@ export interface Request {
   /** For a tell: its key in the store, which is deleted with the method's changes. */
   readonly mailKey?: string
   /** For a tell or timer: the request that records this failure, and runs next. Without one, it is retried. */
-  readonly afterFailure?: ((error: unknown, isStopped: boolean) => Request | undefined) | undefined
+  readonly afterFailure?: ((error: unknown) => Request | undefined) | undefined
   /** For a tell with a key: the request that only consumes it, because a call has done its work. */
   readonly asRepeat?: (() => Request) | undefined
   /** For a timer: called when it has to wait for another method of its actor, or for a slow `wake`. */
@@ -58,7 +53,7 @@ export interface Request {
   /** Names the call among all calls of all processes. */
   serial(): string
   /** Starts the method, in the caller's trace if there is one. */
-  around(work: () => unknown, ofKind: AsyncContext): unknown
+  around(work: () => unknown): unknown
   /** `json` is the result as JSON, if the host has made that already. */
   succeed(result: unknown, json: string | undefined): void
   /** The method threw. */
@@ -127,5 +122,5 @@ export function traceInChain(span: Parameters<typeof beginOperation>[0], work: (
   }
 }
 
-/** Begins the generated key of a call that may outlast its receipt. Hosts of 0.2 take it for a saga's key, and keep it. */
+/** Begins the generated key of a call that may outlast its receipt. */
 export const longCallMark = `\b${'0'.repeat(32)}.`

@@ -9,7 +9,7 @@ import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budg
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { lateModule } from '../../core/base/late-module.ts'
-import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { assertKnownOptions, replaces } from '../../core/contracts/known-options.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import { currentOperation, isTraced, traceMethods } from '../../core/contracts/tracing.ts'
@@ -17,7 +17,7 @@ import { assertGuarantees, type Requirements } from '../../core/block/guarantees
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import type { NamedSchemas } from '../../core/schemas/standard-schema.ts'
 import type { TopicService } from '../topics/topic-service.ts'
-import { type EffectRecord, targetOf } from './actor-keys.ts'
+import type { EffectRecord } from './actor-keys.ts'
 import { ActorKind, type AnyOptions, kindsOfHandles } from './actor-kind.ts'
 import { type ActorParts, builtIn, traceInChain } from './actor-parts.ts'
 import type {
@@ -123,7 +123,7 @@ export class ActorService extends Service {
   ): Actors<Methods>
   open(name: string, options: object): object {
     this.assertOpen()
-    const kind = new ActorKind(name, options as AnyOptions, this.world)
+    const kind = new ActorKind(name, options as AnyOptions)
     const { store, world, keeper } = this
     const actors = new OpenActors(
       {
@@ -134,7 +134,6 @@ export class ActorService extends Service {
         topics: this.#topics,
         openHome: this.#openHome,
         kind,
-        context: detached,
       },
       this.held,
     )
@@ -206,9 +205,7 @@ class OpenActors {
       throw invalidArgument('options', options, 'an object')
     const { erase = false, ...call } = options
     if (typeof erase !== 'boolean') throw invalidArgument('erase', erase, 'true or false')
-    const isErased = await this.#callBuiltIn(id, builtIn.destroy, erase || undefined, call)
-    const message = `the actor '${id}' was destroyed, but 'erase' needs Althing 0.4; upgrade its host and repeat the call`
-    if (erase && isErased !== true) throw new AlthingError('missing-guarantee', message)
+    await this.#callBuiltIn(id, builtIn.destroy, erase || undefined, call)
   }
 
   async skipTime(id: string, duration: Duration): Promise<void> {
@@ -290,7 +287,7 @@ class OpenActors {
     const forget = (): void => {
       if (this.#host === starting) this.#host = undefined
     }
-    const parts = { ...this.#parts, isStandIn, context: detached }
+    const parts = { ...this.#parts, isStandIn }
     const starting = this.#load().then(async (caller) => {
       const { Host } = await lateModule(() => import('./hosting/host.ts'))
       return await detached(() => Host.start(parts, caller, options, forget))
@@ -337,7 +334,7 @@ class OpenActors {
       await settledWithin(this.#parts.world, flushed, call.timeoutMs ?? this.#parts.kind.callMs)
     const { deliverPendingStarts } = await lateModule(() => import('./delivery/starts.ts'))
     const isWanted = (effect: EffectRecord, workId: string) =>
-      workId === id && effect.type === kind && targetOf(effect) === name
+      workId === id && effect.type === kind && effect.target === name
     await deliverPendingStarts(this.#parts, isWanted, call, { urgency })
   }
 

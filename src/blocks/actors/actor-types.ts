@@ -9,7 +9,6 @@ import type {
   ActorJobSettings,
   ActorMessageSettings,
   ActorQueue,
-  ActorRetryPolicy,
   ActorTarget,
   ActorTopic,
   ActorWorkflow,
@@ -157,8 +156,6 @@ export interface ActorsOptions<
    * lets calls wait that long. Default `'1m'`, at most `'1d'`.
    */
   readonly timeout?: Duration
-  /** Whether a call fails after about 12 s if it closes a cycle of awaited calls. Default true with `compatibility: '0.5'`. */
-  readonly failCycles?: boolean
   /**
    * The names of methods that change nothing. They answer even while another method is running, and do not
    * see its uncommitted changes.
@@ -168,8 +165,6 @@ export interface ActorsOptions<
   readonly attempts?: number
   /** The delay between attempts doubles from `first` (default `'1s'`) to `max` (`'5m'`). A duration sets `first`. */
   readonly backoff?: Duration | BackoffOption
-  /** @deprecated Use `attempts` and `backoff`. */
-  readonly retry?: ActorRetryPolicy
   /**
    * The queues, workflows and topics that methods pass to `addJob`, `startWorkflow` and `publish`. After a
    * crash, the next host uses these handles to finish the deliveries.
@@ -200,8 +195,8 @@ export interface ActorsOptions<
    */
   readonly prefix?: string
   /**
-   * How long a call's idempotency `key` is remembered, which costs a read and a stored record. Default `'1d'`.
-   * Without `compatibility: '0.5'`, `timeout` or this option, most keys last only a minute.
+   * How long the idempotency `key` of a call or tell is remembered. Default `'1d'`. Beyond `'1m'`, each keyed call
+   * costs a read and a stored record.
    */
   readonly keepKeysFor?: Duration
   /**
@@ -220,8 +215,8 @@ export interface ActorsOptions<
 export interface ActorHostOptions {
   /**
    * Where other processes reach this host. Default: a free port on the address through which this process
-   * reaches the store. Several actor types of one Althing instance can share a fixed port; callers of 0.1 and
-   * 0.2 then reach only the type that was hosted last.
+   * reaches the store. Several actor types of one Althing instance can share a fixed port; callers on Bun or
+   * Deno then reach only the type that was hosted last.
    */
   readonly listen?: string
   /**
@@ -244,8 +239,6 @@ export interface ActorHostOptions {
    * The maximum number of loaded actors. Beyond it, the least recently used are unloaded. Default 100,000.
    */
   readonly maxAwake?: number
-  /** @deprecated Use `maxAwake`. */
-  readonly awakeMax?: number
   /**
    * How long a write, or the loading of an actor, may wait to be batched under load. Higher values save CPU
    * time. At most `'1s'`. Default: 10 ms, or 20 ms while commits take more than 2.5 ms. A lone caller never
@@ -273,15 +266,11 @@ export interface ActorCallOptions {
    * changes nothing. Default: a new key for each call.
    */
   readonly key?: string
-  /** Remembers `key` for a day instead of a minute. Default true with `compatibility: '0.5'`. */
-  readonly keepKey?: boolean
   /**
    * How long to wait for the result. Default `'15s'`, plus the actor type's `timeout` if it sets one. At most
    * `'1m'` or ten times that `timeout`, whichever is more.
    */
   readonly timeout?: Duration
-  /** @deprecated Use `timeout`. */
-  readonly timeoutMs?: number
   /** Cancels the wait, so that the call rejects with `aborted`. To stop a running method, use `cancel`. */
   readonly signal?: AbortSignal
 }
@@ -427,7 +416,7 @@ export interface Actors<Methods extends Readonly<Record<string, (self: never, in
   /**
    * Spreads the actors' data evenly over exactly these stores, while the actors keep running. `'main'` is the
    * store that you opened, and other names come from `open`'s `homes` option. After a failure or a crash,
-   * call it again to continue. Hosts of Althing 0.2 and earlier can no longer run this type afterwards.
+   * call it again to continue.
    * @throws `not-found` if a home has no URL, or `conflict` if a host cannot use it or its URL is wrong.
    *
    * @example

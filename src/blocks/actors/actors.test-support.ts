@@ -12,7 +12,7 @@ export type Counter = ActorContext<typeof state>
 interface Hooks
   extends Pick<
     ActorsOptions<typeof state, undefined, never>,
-    'timeout' | 'readOnly' | 'retry' | 'targets' | 'copyValues' | 'failCycles' | 'attempts' | 'backoff'
+    'timeout' | 'readOnly' | 'targets' | 'copyValues' | 'attempts' | 'backoff'
   > {
   /** Runs inside the method `run`. */
   readonly run?: (self: Counter, input: string) => unknown

@@ -5,7 +5,7 @@ import { eventually, keysUnder, sleep, withBed } from '../../core/block/test-bed
 import { ActorService } from './actor-service.ts'
 import { idsOf, openCounters, spawnHost, storedCount, untilShared } from './actors.test-support.ts'
 
-const patient = { timeoutMs: 60_000 }
+const patient = { timeout: 60_000 }
 
 describe('actors', () => {
   test('run one method at a time, and answer once the change is stored', async () => {

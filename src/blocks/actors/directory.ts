@@ -8,7 +8,6 @@ import type { CallOptions, KeyValue, LeaseId } from '../../core/contracts/store.
 import type { ActorKeys, HostRecord, KindRecord, OwnerRecord, SchemaRecord } from './actor-keys.ts'
 import type { ActorParts } from './actor-parts.ts'
 import { homesIn, type HomesRecord } from './homes/home-map.ts'
-import { isLegacyHost } from './legacy/older-peers.ts'
 
 export interface LiveHost extends HostRecord {
   readonly id: string
@@ -85,13 +84,14 @@ export function viewOf(keys: ActorKeys, partitions: number, kvs: readonly KeyVal
   const stored = byKey.get(keys.schema)
   const schema = stored && { version: 1, parts: [], ...objectFromBytes<SchemaRecord>(stored.value) }
   const homes = homesIn(byKey.get(keys.homes))
-  // Hosts of 0.1 and 0.2 cannot claim the partitions of a spread type, so they get no share.
-  const listed = [...hosts.values()].flatMap((host) => {
-    if (homes === undefined || !isLegacyHost(host)) return host
-    return owners.some((owner) => owner?.host === host) ? { ...host, isLeaving: true } : []
-  })
+  const listed = [...hosts.values()]
   const [hasMover, hasRelays] = [byKey.has(keys.mover), byKey.has(keys.relays)]
   return { hosts: listed, owners, ownerKeys, schema, pins, finishing, homes, hasMover, hasRelays, byKey }
+}
+
+/** During a deploy, only some hosts have a new method. */
+export function hasMethod({ methods }: HostRecord, method: string): boolean {
+  return methods.includes(method)
 }
 
 /** The revision at which an owner key was claimed. */
@@ -101,9 +101,9 @@ export function tokenOf(kv: KeyValue): number {
 
 function hostOf(id: string, { value, lease }: KeyValue): LiveHost | undefined {
   const record = objectFromBytes<HostRecord>(value) ?? {}
-  const { address, secret, program = '', isSealed = true } = record
+  const { address, secret, program = '', isSealed = true, methods = [] } = record
   if (typeof address !== 'string' || typeof secret !== 'string') return undefined
-  return { ...record, id, lease, address, secret, program, isSealed }
+  return { ...record, id, lease, address, secret, program, isSealed, methods }
 }
 
 function ownerIn(kv: KeyValue): Partial<OwnerRecord> | undefined {

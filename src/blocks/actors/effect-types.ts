@@ -1,5 +1,4 @@
 import type { Duration } from '../../core/base/duration.ts'
-import type { BackoffOption } from '../../core/retries/retry-policy.ts'
 import type { StoredError } from '../../core/retries/stored-error.ts'
 
 /** A queue that actors can add jobs to. Pass the result of `queues.open`. */
@@ -65,19 +64,6 @@ export interface ActorMessageSettings {
   readonly headers?: Readonly<Record<string, string>> | undefined
 }
 
-/** How tells, timers and effects are retried before they become dead letters. */
-export interface ActorRetryPolicy {
-  /** The maximum number of attempts. Default 10. A method that exceeds its `timeout` gets at most 3. */
-  readonly attempts?: number | undefined
-  /** The delay between attempts doubles from `first` (default `'1s'`) to `max` (`'5m'`). A duration sets `first`. */
-  readonly backoff?: Duration | BackoffOption | undefined
-  /**
-   * Also retries a tell whose method throws. Timers, and errors from `retryAfter`, are always retried. Default:
-   * true with `compatibility: '0.5'`, or if the actor type sets `retry` or `timeout`.
-   */
-  readonly onThrow?: boolean | undefined
-}
-
 /**
  * An actor's message, timer, job or workflow start whose delivery attempts have all failed. It is kept until
  * you replay or drop it.
@@ -98,7 +84,7 @@ export interface ActorDeadLetter {
   readonly input: string
   /** The error message of the last attempt. */
   readonly error: string
-  /** With `compatibility: '0.7'`, a copy of the error: its class's `name`, its `code`, `status` and `cause`. */
+  /** A copy of the error: its class's `name`, its `code`, `status` and `cause`. */
   readonly cause?: StoredError | undefined
   /** The number of attempts. */
   readonly attempts: number

@@ -54,7 +54,7 @@ test('a call survives a silently dropped connection, and counts once', () =>
     const counters = openCounters(app)
     await counters.call('a', 'add', 1)
     expect(bed.simulation.network.breakConnections('app', 'host', 2_000_000)).toBe(1)
-    expect(await counters.call('a', 'add', 1, { timeoutMs: 8_000 })).toBe(2)
+    expect(await counters.call('a', 'add', 1, { timeout: 8_000 })).toBe(2)
   }))
 
 test('callers and other hosts report an unreachable host, with the option to set', () =>

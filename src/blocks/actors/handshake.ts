@@ -7,7 +7,7 @@
 import type { Connection, ConnectOptions, PeerKey, World } from '../../core/contracts/world.ts'
 import { peerKeyOf } from '../../core/peers/peer-key.ts'
 import type { HostRecord } from './actor-keys.ts'
-import { legacyGreet, legacyReceive } from './legacy/legacy-handshake.ts'
+import { greetWithSecret, receiveWithSecret } from './secret-handshake.ts'
 import type { ReadHello, ReadWelcome } from './wire.ts'
 
 const version = 2
@@ -26,7 +26,7 @@ export function dialHost({ network }: World, host: HostRecord, options: ConnectO
 
 /** Starts the caller's side, on a connection from {@link dialHost}. */
 export function greet(world: World, connection: Connection, host: HostRecord, name: Uint8Array): ReadWelcome {
-  if (connection.identity?.peerKeyId === undefined) return legacyGreet(world, connection, host, name)
+  if (connection.identity?.peerKeyId === undefined) return greetWithSecret(world, connection, host, name)
   connection.send(Buffer.concat([Uint8Array.of(version), name]))
   return (frame) => (frame[0] === version ? {} : 'refused')
 }
@@ -34,7 +34,7 @@ export function greet(world: World, connection: Connection, host: HostRecord, na
 /** Starts the host's side. */
 export function receive(world: World, connection: Connection, host: HostRecord): ReadHello {
   const keyId = connection.identity?.peerKeyId
-  if (keyId === undefined) return legacyReceive(world, connection, host)
+  if (keyId === undefined) return receiveWithSecret(world, connection, host)
   // The TLS handshake may have begun under the host's previous lease.
   const isCurrent = keyId === hostKey(host).id
   return (hello) =>

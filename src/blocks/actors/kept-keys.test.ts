@@ -41,22 +41,26 @@ test('with keepKeysFor, every key lasts that long and then leaves the store; cal
     expect(await keysUnder(app.store, results)).toEqual([])
   }))
 
-test('other keys cost no record of their own', () =>
+test('keys that last a minute cost no record of their own, and count once at the next host', () =>
   simulate(async (app) => {
-    const counters = openCounters(app)
-    await counters.host()
+    const counters = openCounters(app, { keepKeysFor: '1m' })
+    const first = await counters.host()
     await counters.call('ada', 'add', 1, { key: 'a' })
+    await sleep(app.world, 58_000)
+    await first.close()
+    await counters.host()
+    expect(await counters.call('ada', 'add', 1, { key: 'a' })).toBe(1)
     expect(await keysUnder(app.store, results)).toEqual([])
     expect(() => openCounters(app, { keepKeysFor: 'long' })).toThrow('keepKeysFor')
   }))
 
-test('keepKey keeps any key, for local and remote callers', () =>
+test('by default a key outlasts its receipt, for local and remote callers', () =>
   simulate(async (app) => {
     const [local, remote] = [openCounters(app), openCounters(app)]
     await local.host()
     const add = async () => [
-      await local.call('ada', 'add', 1, { key: 'a', keepKey: true }),
-      await remote.call('ada', 'add', 1, { key: 'b', keepKey: true }),
+      await local.call('ada', 'add', 1, { key: 'a' }),
+      await remote.call('ada', 'add', 1, { key: 'b' }),
     ]
     await add()
     await sleep(app.world, 120_000)

@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest'
-import { putJson } from '../../core/block/key-operations.ts'
 import { Service } from '../../core/block/service.ts'
 import { ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import {
@@ -99,7 +98,7 @@ describe('a slow method', () => {
 
   test('is cancelled for good, and the next method starts only after its end', async () => {
     await simulate(async (app) => {
-      const { counters, inside, script } = await hostScripted(app, { retry: { onThrow: true } })
+      const { counters, inside, script } = await hostScripted(app)
       const events: string[] = []
       const endless = async (self: Counter): Promise<void> => {
         self.set('count', 1)
@@ -143,26 +142,6 @@ describe('a slow method', () => {
     })
   })
 
-  test('that stays behind cannot write once a host of 0.2 has joined', async () => {
-    await simulate(async (app) => {
-      const { starts, hooks } = slowTurns(app, 10_000)
-      const counters = openCounters(app, { ...hooks, partitions: 1 })
-      const [first, second] = [
-        await counters.host(),
-        await openCounters(app, { ...hooks, partitions: 1 }).host(),
-      ]
-      const call = counters.call('a', 'run')
-      await sleep(app.world, 100)
-      const closed = first.close()
-      await untilShared(app, [second], [1])
-      await app.store.txn({
-        then: [putJson('/althing/actors/counters/parts', { parts: ['count', 'notes'] })],
-      })
-      await Promise.all([closed, call])
-      expect([starts, await storedCount(app.store, 'a')]).toEqual([['a', 'a'], 1])
-    })
-  })
-
   test('gets the whole grace period, and is reported if that is too short', async () => {
     await simulate(async (app) => {
       const service = new ActorService(app)
@@ -171,7 +150,7 @@ describe('a slow method', () => {
         methods: { think: (self, ms: number) => pause(app.world, ms, self.signal) },
       })
       await agents.host()
-      const calls = [40_000, 55_000].map((ms) => agents.call(`a${ms}`, 'think', ms, { timeoutMs: 50_000 }))
+      const calls = [40_000, 55_000].map((ms) => agents.call(`a${ms}`, 'think', ms, { timeout: 50_000 }))
       const ends = Promise.allSettled(calls)
       await sleep(app.world, 100)
       const budget = new ShutdownBudget(app.world)
@@ -226,7 +205,7 @@ test('a drain ends although the process keeps calling two types', async () => {
         methods: { work: () => sleep(app.world, ms) },
       })
       await actors.host()
-      for (const _ of idsOf(50)) actors.call('a', 'work', undefined, { timeoutMs: 60_000 }).catch(() => {})
+      for (const _ of idsOf(50)) actors.call('a', 'work', undefined, { timeout: 60_000 }).catch(() => {})
     }
     await sleep(app.world, 100)
     expect(
@@ -254,7 +233,7 @@ test('the last host serves the calls of methods that start while it closes, and 
 
 test.each(['tell', 'timer'])('a %s is not lost when an actor that it calls is cancelled', async (type) => {
   await simulate(async (app) => {
-    const { counters, inside, script } = await hostScripted(app, { retry: { attempts: 1 } })
+    const { counters, inside, script } = await hostScripted(app, { attempts: 1 })
     const input = script(() => inside('b', (self) => aborted(self.signal)))
     await inside('a', (self) =>
       type === 'tell' ? self.tell('a', 'run', input) : self.timers.set('run', { after: 0, input }),
@@ -323,7 +302,7 @@ describe('destroying an actor', () => {
 
 test.each(['tell', 'timer'])('a %s obeys retryAfter and reject', async (type) => {
   await simulate(async (app) => {
-    const { counters, inside, script } = await hostScripted(app, { retry: { attempts: 2, onThrow: false } })
+    const { counters, inside, script } = await hostScripted(app, { attempts: 2 })
     let runs = 0
     const input = script(() => {
       throw ++runs < 4 ? retryAfter('10s', 'over budget', { counts: false }) : reject('bad prompt')
@@ -343,10 +322,10 @@ test.each(['tell', 'timer'])('a %s obeys retryAfter and reject', async (type) =>
 
 describe('a tell', () => {
   test.each([
-    [{}, 1],
+    [{}, 2],
     [{ timeout: '5m' }, 2],
-    [{ retry: { attempts: 3 } }, 2],
-    [{ timeout: '5m', retry: { onThrow: false } }, 1],
+    [{ attempts: 3 }, 2],
+    [{ attempts: 1 }, 1],
   ])('that throws once, with the options %j, has %i runs', async (options, expected) => {
     await simulate(async (app) => {
       let runs = 0
@@ -358,14 +337,15 @@ describe('a tell', () => {
       await counters.tell('a', 'run')
       await sleep(app.world, 5_000)
       expect(runs).toBe(expected)
-      expect(await counters.deadLetters()).toHaveLength(Object.keys(options).length === 0 ? 1 : 0)
+      expect(await counters.deadLetters()).toHaveLength(expected === 1 ? 1 : 0)
     })
   })
 
   test('that keeps failing delays only its own sender, and then becomes a dead letter', async () => {
     await simulate(async (app) => {
       const { counters, inside, script } = await hostScripted(app, {
-        retry: { attempts: 3, backoff: '5s', onThrow: true },
+        attempts: 3,
+        backoff: '5s',
       })
       let attempts = 0
       const flaky = script((self) => {
@@ -448,7 +428,7 @@ describe('a timer', () => {
 
   test('never fires early, repeats, and is not held up by one that fails', async () => {
     await simulate(async (app) => {
-      const { counters, inside, script } = await hostScripted(app, { retry: { attempts: 2, backoff: '30s' } })
+      const { counters, inside, script } = await hostScripted(app, { attempts: 2, backoff: '30s' })
       await inside('a', ({ timers }) => {
         timers.set('run', { after: '1s', input: script(() => Promise.reject(new Error('no'))) })
         timers.set('add', { every: '10s', input: 1 })
@@ -478,7 +458,7 @@ describe('a timer', () => {
     await simulate(async (app) => {
       let isBroken = false
       const wake = () => (isBroken ? Promise.reject(new Error('no database')) : undefined)
-      const { counters, inside, host } = await hostScripted(app, { wake, retry: { attempts: 2 } })
+      const { counters, inside, host } = await hostScripted(app, { wake, attempts: 2 })
       for (const id of ['a', 'b'])
         await inside(id, ({ timers }) => timers.set('add', { after: '1s', input: 1 }))
       await host.close()

@@ -10,12 +10,10 @@ test.each([
   reject(refusal('conflict', 'held')),
   retryAfter('1m', 'busy'),
   new Error('plain'),
-])('under 0.5, a remote caller gets the same retry instruction as a local one: %s', (error) =>
+])('a remote caller gets the same retry instruction as a local one: %s', (error) =>
   simulate(async (app, bed) => {
     await spawnHost(bed, 'host', { hooks: { run: () => Promise.reject(error) } })
-    const safe = { ...app, world: { ...app.world, compatibility: '0.5' as const } }
-    expect(await openCounters(safe).call('seat', 'run', '').catch(wishOf)).toEqual(wishOf(error))
-    expect(await openCounters(app).call('seat', 'run', '').catch(wishOf)).toEqual({})
+    expect(await openCounters(app).call('seat', 'run', '').catch(wishOf)).toEqual(wishOf(error))
   }),
 )
 

@@ -6,12 +6,11 @@ import { isError, isPlainObject } from '../../core/base/any-realm.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { maxJsonBytes, parseExactJson } from '../../core/base/exact-json.ts'
 import { errorFromJson, type ErrorJson, isAlthingError, refusal } from '../../core/contracts/errors.ts'
-import { resultJson, valueJson, type ValueDialect } from '../../core/contracts/values.ts'
+import { resultJson, valueJson, valueDialects } from '../../core/contracts/values.ts'
 import { type RetryWish, wishOf, withWish } from '../../core/retries/retry-errors.ts'
 import { type Connection, maxFrameBytes, type Timers } from '../../core/contracts/world.ts'
 import { maxPayloadBytes } from '../../core/messages/bounded-json.ts'
 import { revivedError, type StoredError, storedError } from '../../core/retries/stored-error.ts'
-import type { Setting } from '../../core/contracts/call-options.ts'
 
 interface Session {
   /** Encrypts the frames of a connection that has no peer key. */
@@ -40,7 +39,8 @@ export type WireRequest = readonly [
   input?: unknown,
 ]
 
-export const requestFlags = { isRepeat: 1, keepsKey: 2, dropsKey: 4 } as const
+/** `keepsKey` goes with every key: without it, a host of the previous release may forget the key after a minute. */
+export const requestFlags = { isRepeat: 1, keepsKey: 2 } as const
 
 export const answers = { succeeded: 0, failed: 1, refused: 2, again: 3, mayBeStored: 4 } as const
 
@@ -81,7 +81,7 @@ export class Channel {
   }
 
   send(json: string): void {
-    // Releases before 0.6 read no fragments, so a large message goes alone.
+    // A large message goes alone, so that its array fits in two frames.
     if (json.length > frameCharsMax) this.flush()
     if (this.#text === '') {
       this.#text = json
@@ -141,11 +141,8 @@ function nonceOf(side: number, count: number): Uint8Array {
 }
 
 /** Empty for `undefined`. Throws `invalid-argument` or `too-large`. */
-export function messageJson(
-  field: 'input' | 'the result' | 'error',
-  value: unknown,
-  dialect: ValueDialect,
-): string {
+export function messageJson(field: 'input' | 'the result' | 'error', value: unknown): string {
+  const dialect = field === 'error' ? 'quiet' : valueDialects.internal
   const json = field === 'input' ? valueJson(field, value, dialect) : resultJson(field, value, dialect)
   if (3 * json.length <= maxPayloadBytes || Buffer.byteLength(json) <= maxPayloadBytes) return json
   const message = `${field} has ${Buffer.byteLength(json)} bytes as JSON, but at most ${maxPayloadBytes} are allowed`
@@ -153,8 +150,8 @@ export function messageJson(
 }
 
 /** The value as another process would receive it. */
-export function copyOf(field: 'input' | 'the result', value: unknown, dialect: ValueDialect): unknown {
-  const json = messageJson(field, value, dialect)
+export function copyOf(field: 'input' | 'the result', value: unknown): unknown {
+  const json = messageJson(field, value)
   return json === '' ? undefined : parseExactJson(json)
 }
 
@@ -162,9 +159,9 @@ export function copyOf(field: 'input' | 'the result', value: unknown, dialect: V
 const fitting = new WeakSet<object>()
 
 /** As {@link copyOf}, but plain JSON that surely fits is shared. */
-export function asIfSent(field: 'input' | 'the result', value: unknown, dialect: ValueDialect): unknown {
+export function asIfSent(field: 'input' | 'the result', value: unknown): unknown {
   if (value === undefined || fitting.has(value as object)) return value
-  if (maxJsonBytes(value) > maxPayloadBytes) return copyOf(field, value, dialect)
+  if (maxJsonBytes(value) > maxPayloadBytes) return copyOf(field, value)
   if (typeof value === 'object' && value !== null && Object.isFrozen(value)) fitting.add(value)
   return value
 }
@@ -175,22 +172,22 @@ interface WireError {
   readonly message?: string
   readonly fields?: object
   readonly wish?: RetryWish | undefined
-  /** Under `compatibility: '0.7'`. It adds the class's name, the status and the causes. */
+  /** Adds the class's name, the status and the causes. */
   readonly stored?: StoredError | undefined
 }
 
 /** An error keeps its name, its message, its `reject` or `retryAfter`, and those of its own fields that are JSON. */
-export function errorJson(setting: Setting, error: unknown): string {
-  const stored = { cause: storedError(error) }.cause
+export function errorJson(error: unknown): string {
+  const stored = storedError(error)
   const name = isError(error) ? error.name : 'Error'
   const message = errorText(error).slice(0, 10_000)
   const wish = Object.keys(wishOf(error)).length > 0 ? wishOf(error) : undefined
   try {
     // The error of an HTTP client holds its sockets and credentials.
-    const isBulky = stored !== undefined && !isPlainObject(Object(Object(error).request))
+    const isBulky = !isPlainObject(Object(Object(error).request))
     const fields = typeof error === 'object' && !isBulky ? { ...error } : {}
     const wire: WireError = isAlthingError(error) ? { althing: error.toJSON() } : { name, message, fields }
-    return messageJson('error', { ...wire, wish, stored }, 'quiet')
+    return messageJson('error', { ...wire, wish, stored })
   } catch {
     return JSON.stringify({ name, message, wish, stored } satisfies WireError)
   }
@@ -205,11 +202,11 @@ export function refusalOfWire(value: unknown): Error {
   return isShed ? overloaded(place, retryAfterMs) : errorOfWire(value)
 }
 
-export function errorOfWire(value: unknown, heedsWish = true): Error {
+export function errorOfWire(value: unknown): Error {
   const { althing, name = 'Error', message, fields, wish, stored } = (value ?? {}) as WireError
   const copy = stored && revivedError(stored)
   const error = althing ? errorFromJson(althing) : Object.assign(new Error(message), copy, fields)
   if (copy?.cause !== undefined) error.cause = copy.cause
   if (!althing) Object.defineProperty(error, 'name', { value: copy?.name ?? name, writable: true })
-  return wish && heedsWish ? withWish(error, wish) : error
+  return wish ? withWish(error, wish) : error
 }

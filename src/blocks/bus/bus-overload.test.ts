@@ -30,9 +30,9 @@ test.each([1, 1_000].slice(0, effort(1, 2)))(
     }),
 )
 
-test('a burst beyond messagesMax succeeds while the concurrency has room', () =>
+test('a burst beyond maxMessages succeeds while the concurrency has room', () =>
   simulate(async (app, bed) => {
-    await spawnReplier(bed, { concurrency: 100, messagesMax: 10 }, 4)
+    await spawnReplier(bed, { concurrency: 100, maxMessages: 10 }, 4)
     const bus = new BusService(app)
     expect(await Promise.all(Array.from({ length: 100 }, () => bus.request('work', 1)))).toHaveLength(100)
   }))
@@ -43,7 +43,7 @@ test('large requests that fill the inbox with late ones are shed', () =>
     const body = new Uint8Array(450_000)
     const answers = new Map<BusMessage, (value: unknown) => void>()
     const inbox = new Inbox({
-      ...{ world, pattern: 'work', concurrency: 1, messagesMax: 1_000, place: placeOf(world.clock, 'bus') },
+      ...{ world, pattern: 'work', concurrency: 1, maxMessages: 1_000, place: placeOf(world.clock, 'bus') },
       handle: (message) => pause(world, 20).then(answers.get(message)),
     })
     const calls = await offer(world, [[500, 7_000]], () => {

@@ -63,7 +63,7 @@ describe('the bus', () => {
       await using bus = open(app)
       const burst = Array.from({ length: 50 }, (_, i) => i)
       const seen: number[] = []
-      await bus.subscribe<number>('n', async ({ data }) => seen.push(data), { messagesMax: 5 })
+      await bus.subscribe<number>('n', async ({ data }) => seen.push(data), { maxMessages: 5 })
       await Promise.all(burst.map((i) => bus.publish('n', i)))
       await eventually(app.world, () => expect(seen).toEqual(burst))
     })
@@ -73,7 +73,7 @@ describe('the bus', () => {
     await withBed(async (app) => {
       await using bus = open(app)
       const seen: number[] = []
-      const slow = await bus.subscribe('n', never, { messagesMax: 10 })
+      const slow = await bus.subscribe('n', never, { maxMessages: 10 })
       const failing = await bus.subscribe('n', () => {
         throw new Error('no')
       })
@@ -248,7 +248,7 @@ describe('a request', () => {
       await leaving
       expect(answers).toContain('second')
       expect(await bus.request('a', 1)).toBe('second')
-      await bus.reply('full', never, { messagesMax: 1 })
+      await bus.reply('full', never, { maxMessages: 1 })
       const asked = Array.from({ length: 5 }, () =>
         bus.request('full', 1, { timeout: '8s' }).catch((error: AlthingError) => error.code),
       )

@@ -6,7 +6,6 @@ import { type Place, placeOf } from '../../core/admission/places.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
@@ -57,8 +56,6 @@ export interface SubscribeOptions {
   readonly concurrency?: number
   /** The maximum number of messages buffered for the handler. Further messages are dropped. Default 1,000. */
   readonly maxMessages?: number
-  /** @deprecated Use `maxMessages`. */
-  readonly messagesMax?: number
   /** Cancels the wait while subscribing. It does not end an established subscription. */
   readonly signal?: AbortSignal
 }
@@ -290,11 +287,10 @@ export class BusService extends Service {
     return { ...messageHeader(options, this.world.clock.wallMs()), subject }
   }
 
-  #inbox(pattern: string, given: SubscribeOptions, handle: InboxOptions['handle'], place?: Place): Inbox {
+  #inbox(pattern: string, options: SubscribeOptions, handle: InboxOptions['handle'], place?: Place): Inbox {
     this.assertOpen()
-    const options = resolveAliases(given, { maxMessages: 'messagesMax' })
-    checkOptionNames(options, ['concurrency', 'messagesMax', 'signal'])
-    const { concurrency, messagesMax } = withDefaults({ concurrency: 1, messagesMax: 1_000 }, options)
+    checkOptionNames(options, ['concurrency', 'maxMessages', 'signal'])
+    const { concurrency, maxMessages } = withDefaults({ concurrency: 1, maxMessages: 1_000 }, options)
     return new Inbox({
       world: this.world,
       pattern,
@@ -304,7 +300,7 @@ export class BusService extends Service {
         return handleTraced({ id: header.id, header, destination: pattern }, () => handle(message, handled))
       },
       concurrency: wholeNumber('concurrency', concurrency, 1, 10_000),
-      messagesMax: wholeNumber('messagesMax', messagesMax, 1, 1_000_000),
+      maxMessages: wholeNumber('maxMessages', maxMessages, 1, 1_000_000),
     })
   }
 

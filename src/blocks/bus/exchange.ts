@@ -1,4 +1,4 @@
-import { callOptions, checkOptionNames, type Setting } from '../../core/contracts/call-options.ts'
+import { callOptions, checkOptionNames } from '../../core/contracts/call-options.ts'
 import { warnOfIgnoredOption } from '../../core/contracts/known-options.ts'
 import { oneOf } from '../../core/contracts/one-of.ts'
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
@@ -53,13 +53,12 @@ export class Exchange {
   /** How the exchange routes messages. */
   readonly kind: ExchangeKind
   readonly #store: Store
-  readonly #setting: Setting
   readonly #open: (queue: string) => Queue
   readonly #queues = new Map<string, Queue>()
   #known: Known | undefined
 
   constructor(
-    { store, world }: { readonly store: Store; readonly world: Setting },
+    { store }: { readonly store: Store },
     name: string,
     { kind = 'topic' }: ExchangeOptions,
     open: (queue: string) => Queue,
@@ -69,7 +68,6 @@ export class Exchange {
     this.name = name
     this.kind = kind
     this.#store = store
-    this.#setting = world
     this.#open = open
   }
 

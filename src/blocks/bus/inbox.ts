@@ -17,7 +17,7 @@ export interface InboxOptions {
   /** Handlers at a time. */
   readonly concurrency: number
   /** That may wait for it. */
-  readonly messagesMax: number
+  readonly maxMessages: number
   /** Of a replier, whose requests are shed under overload. Published messages are not. */
   readonly place: Place | undefined
   /** After `handled`, the next message may start. A drain still waits for the result. */
@@ -38,7 +38,7 @@ const logEveryMs = 10_000
 export class Inbox {
   readonly #options: InboxOptions
   readonly #waiting = new Heap<Waiting>(isBefore)
-  /** Messages beyond `messagesMax`, oldest first. A burst comes in one turn of the loop: the handler gets that turn to make room. */
+  /** Messages beyond `maxMessages`, oldest first. A burst comes in one turn of the loop: the handler gets that turn to make room. */
   readonly #surplus = new Heap<Waiting>((a, b) => a.order < b.order)
   readonly #backlog: Backlog | undefined
   readonly #slices: TimeSlices
@@ -129,7 +129,7 @@ export class Inbox {
   }
 
   #add(waiting: Waiting): void {
-    if (this.#waiting.size < this.#options.messagesMax) return this.#waiting.push(waiting)
+    if (this.#waiting.size < this.#options.maxMessages) return this.#waiting.push(waiting)
     this.#surplus.push(waiting)
     if (!this.#isTrimDue) this.#options.world.timers.immediate(() => this.#trim())
     this.#isTrimDue = true

@@ -23,7 +23,7 @@ export interface ReplierRecord {
 
 interface Replier {
   readonly id: string
-  /** See `Broadcast.address`. Releases up to 0.3 have none, and get their requests by broadcast. */
+  /** See `Broadcast.address`. Without one, it gets its requests by broadcast. */
   readonly address?: string | undefined
 }
 

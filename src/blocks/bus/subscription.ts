@@ -1,5 +1,4 @@
 import type { World } from '../../core/contracts/world.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { warningIfSlow } from '../../core/block/slow-close.ts'
 import { interrupt } from '../../core/block/interrupt.ts'
 import { checkOptionNames } from '../../core/contracts/call-options.ts'
@@ -72,11 +71,10 @@ export class Subscription {
   }
 
   /**
-   * Unsubscribes, without handling buffered messages. Buffered requests go to another replier. With
-   * `compatibility: '0.5'` it waits for the running handlers, so do not await it in one. Idempotent.
+   * Unsubscribes, without handling buffered messages. Buffered requests go to another replier. It
+   * waits for the running handlers, so do not await it in one. Idempotent.
    */
   async close(): Promise<void> {
-    if (keeps(this.#world, 'close-waits')) return await this[interrupt]()
     this.#handedBack ??= this.#hooks.handBack?.()
     const finished = warningIfSlow(this.#world, { pattern: this.pattern }, this.#inbox.finish())
     this.#ended ??= this.#end()

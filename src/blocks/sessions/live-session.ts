@@ -17,7 +17,7 @@ import { receiveTraced } from './traced-message.ts'
 export interface SessionKeeper<State> {
   readonly world: World
   readonly name: string
-  readonly unreceivedMax: number
+  readonly maxPending: number
   readonly isDurable: boolean
   readonly spreadMs: number
   readonly quietMs: number
@@ -85,7 +85,7 @@ export class LiveSession<State> implements Session<State> {
     this.user = record.user
     this.state = record.state as State
     this.#received = this.#safe = record.received
-    const limits = { messages: keeper.unreceivedMax, characters: unreceivedCharactersMax }
+    const limits = { messages: keeper.maxPending, characters: unreceivedCharactersMax }
     this.#kept = new KeptMessages(limits, record.sent, record.messages)
     this.#released = record.sent
     this.#sent = this.#kept.received

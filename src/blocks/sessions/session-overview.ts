@@ -5,7 +5,7 @@ import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts
 import { nameOfSegment } from '../../core/block/names.ts'
 import { ownersPrefix, SessionKeys } from './session-keys.ts'
 import type { OwnerEntry } from './session-store.ts'
-import { callOptions, checkOptionNames, type Setting } from '../../core/contracts/call-options.ts'
+import { callOptions, checkOptionNames } from '../../core/contracts/call-options.ts'
 import { type Listing, listing, pagedListing } from '../../core/contracts/listing.ts'
 import { didYouMean } from '../../core/contracts/no-such-name.ts'
 
@@ -36,10 +36,8 @@ const requestMs = 60_000
 /** The sessions of all workers, as operators see and move them. */
 export class SessionOverview {
   readonly #store: Store
-  readonly #setting: Setting
 
-  constructor(store: Store, setting: Setting = {}) {
-    this.#setting = setting
+  constructor(store: Store) {
     this.#store = store
   }
 

@@ -54,6 +54,6 @@ export class SessionService extends Service {
   /** Lists and moves the sessions of all workers, for admin tools. */
   get overview(): SessionOverview {
     this.assertOpen()
-    return new SessionOverview(this.store, this.world)
+    return new SessionOverview(this.store)
   }
 }

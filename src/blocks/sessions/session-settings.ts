@@ -1,5 +1,4 @@
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
@@ -9,20 +8,19 @@ import type { SessionsOptions } from './session-types.ts'
 const sessionDefaults = {
   durable: false,
   keepFor: '2m',
-  unreceivedMax: 1_000,
-  sessionsMax: 100_000,
+  maxPending: 1_000,
+  maxSessions: 100_000,
 } as const
 
 export interface SessionSettings {
   readonly isDurable: boolean
   readonly keepMs: number
-  readonly unreceivedMax: number
-  readonly sessionsMax: number
+  readonly maxPending: number
+  readonly maxSessions: number
 }
 
 /** Throws `invalid-argument`. */
-export function sessionSettings<State>(aliased: SessionsOptions<State>): SessionSettings {
-  const options = resolveAliases(aliased, { maxPending: 'unreceivedMax', maxSessions: 'sessionsMax' })
+export function sessionSettings<State>(options: SessionsOptions<State>): SessionSettings {
   assertKnownOptions(options, [...Object.keys(sessionDefaults), 'state', 'receive', 'arrive'])
   const { state, receive, arrive } = options
   const given = withDefaults(sessionDefaults, options)
@@ -34,7 +32,7 @@ export function sessionSettings<State>(aliased: SessionsOptions<State>): Session
   return {
     isDurable: given.durable,
     keepMs: leaseTtlMs('keepFor', given.keepFor),
-    unreceivedMax: wholeNumber('unreceivedMax', given.unreceivedMax, 1, 100_000),
-    sessionsMax: wholeNumber('sessionsMax', given.sessionsMax, 1, 1_000_000),
+    maxPending: wholeNumber('maxPending', given.maxPending, 1, 100_000),
+    maxSessions: wholeNumber('maxSessions', given.maxSessions, 1, 1_000_000),
   }
 }

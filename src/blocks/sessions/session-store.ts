@@ -81,7 +81,7 @@ export class SessionStore {
 
   /** A new session. Rejects when the store cannot be reached. */
   async begin(id: string, user: string | undefined, record: SessionRecord | undefined): Promise<Ownership> {
-    const writes = record === undefined ? [] : [await this.#put(id, recordBytes(this.#parts.world, record))]
+    const writes = record === undefined ? [] : [await this.#put(id, recordBytes(record))]
     const owned = await this.#own(id, user, [], writes)
     if (owned === undefined)
       throw refusal('conflict', 'a session with this id already exists', { session: id })
@@ -107,7 +107,7 @@ export class SessionStore {
   /** False when the session is not this worker's any more. */
   async save(id: string, ownership: Ownership, record: SessionRecord): Promise<boolean> {
     try {
-      const value = recordBytes(this.#parts.world, record)
+      const value = recordBytes(record)
       const reply = await this.#txn(async () => ({
         compare: [fenceCompare(ownership.fence)],
         then: [await this.#put(id, value)],
@@ -124,7 +124,7 @@ export class SessionStore {
     const { keys, worker } = this.#parts
     let isClean = false
     try {
-      const value = recordBytes(this.#parts.world, record)
+      const value = recordBytes(record)
       const reply = await this.#txn(async () => ({
         compare: [fenceCompare(fence)],
         then: [
@@ -247,7 +247,7 @@ export class SessionStore {
 }
 
 /** Throws `invalid-argument`. */
-function recordBytes(world: World, record: SessionRecord): Uint8Array {
+function recordBytes(record: SessionRecord): Uint8Array {
   return bytesFromText(resultJson('state', record, valueDialects.lossless))
 }
 

@@ -66,12 +66,8 @@ export interface SessionsOptions<State> {
   readonly keepFor?: Duration
   /** Unacknowledged messages to buffer per session, within 262,144 characters in total. Default: 1,000. */
   readonly maxPending?: number
-  /** @deprecated Use `maxPending`. */
-  readonly unreceivedMax?: number
   /** The maximum number of sessions on this worker. Further clients retry later. Default: 100,000. */
   readonly maxSessions?: number
-  /** @deprecated Use `maxSessions`. */
-  readonly sessionsMax?: number
 }
 
 export interface AcceptOptions {

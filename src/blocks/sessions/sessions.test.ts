@@ -140,11 +140,8 @@ describe('sessions', () => {
     expect(heard).toEqual(['NaN: a'])
   })
 
-  test.each([
-    ['0.4', 'string'],
-    ['0.5', 'object'],
-  ] as const)('under %s, a date in the state reaches the next worker as %s', async (compatibility, type) => {
-    await using althing = await open('memory:', { compatibility })
+  test('a date in the state reaches the next worker as a date', async () => {
+    await using althing = await open('memory:')
     const first = althing.sessions.open('chat', {
       ...counting,
       state: () => ({ count: 0, since: new Date(0) }),
@@ -154,11 +151,11 @@ describe('sessions', () => {
     await until(() => expect(seen).toEqual(['open']))
     entrance.worker = althing.sessions.open('chat', {
       ...counting,
-      receive: (session) => session.send(typeof Reflect.get(session.state, 'since')),
+      receive: (session) => session.send(Reflect.get(session.state, 'since') instanceof Date),
     })
     await first.drain({ over: 0 })
     socket.send('a')
-    await until(() => expect(heard).toEqual([type]))
+    await until(() => expect(heard).toEqual([true]))
   })
 
   test('a shutdown waits for a slow message, and then hands its session over', { tags: 'long' }, async () => {
@@ -174,17 +171,6 @@ describe('sessions', () => {
     expect(await althing.drain({ grace: '1m' })).toEqual({ unfinished: [] })
     expect([...worker]).toEqual([])
     await until(() => expect(heard).toEqual(['done']))
-  })
-
-  test("with compatibility '0.2', a drain gives up on a handler that hangs", { tags: 'long' }, async () => {
-    await using althing = await open('memory:', { compatibility: '0.2' })
-    const receive = vi.fn(() => new Promise<void>(() => {}))
-    const worker = althing.sessions.open('chat', { ...counting, receive })
-    const { socket } = (await Entrance.open(worker)).connect()
-    socket.send(1)
-    await until(() => expect(receive).toHaveBeenCalled())
-    await althing.drain()
-    expect([...worker]).toHaveLength(1)
   })
 
   test('a worker that a client comes to asks the owner for its session', async () => {
@@ -493,8 +479,8 @@ test('what is no option is refused', async () => {
     ['arrive', { arrive: 'x' }],
     ['durable', { durable: 'yes' }],
     ['keepFor', { keepFor: 'long' }],
-    ['unreceivedMax', { unreceivedMax: 0 }],
-    ['sessionsMax', { sessionsMax: 1.5 }],
+    ['maxPending', { maxPending: 0 }],
+    ['maxSessions', { maxSessions: 1.5 }],
   ]
   for (const [field, options] of wrong)
     expect(() => sessions.open('chat', { ...counting, ...options })).toThrow(

@@ -2,7 +2,6 @@ import { forUpkeep } from '../../core/contracts/beat.ts'
 import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { detached } from '../../core/base/async-context.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { refusal } from '../../core/contracts/errors.ts'
@@ -108,8 +107,8 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     return this.#settings.isDurable
   }
 
-  get unreceivedMax(): number {
-    return this.#settings.unreceivedMax
+  get maxPending(): number {
+    return this.#settings.maxPending
   }
 
   /** A thousand clients a second come back after a crash. */
@@ -148,8 +147,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     this.#isDraining = true
     this.#budget = budget
     await Promise.allSettled(this.#coming.values())
-    const awaitsHandlers = budget.leftMs < Infinity || !keeps(this.world, 'session-drain')
-    await this.#handAllOver(Math.min(overMsDefault, budget.leftMs / 2), awaitsHandlers)
+    await this.#handAllOver(Math.min(overMsDefault, budget.leftMs / 2), true)
   }
 
   async #handAllOver(
@@ -221,7 +219,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   }
 
   get #isFull(): boolean {
-    return this.#live.size + this.#coming.size >= this.#settings.sessionsMax
+    return this.#live.size + this.#coming.size >= this.#settings.maxSessions
   }
 
   async #close(): Promise<void> {

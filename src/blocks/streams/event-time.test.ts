@@ -235,6 +235,35 @@ test.each([
     }),
 )
 
+test('a job keeps the panes of its state, although a new job would keep whole windows', () =>
+  simulated(async (althing) => {
+    const { topics, streams, world } = althing
+    const times = topics.open<number>('times', { partitions: 1 })
+    const own: Aggregate<unknown, number> = {
+      initial: () => 0,
+      add: (sum) => sum + 1,
+      merge: (a, b) => a + b,
+    }
+    const run = (name: string, aggregate: typeof own) =>
+      streams.run(name, (flow) =>
+        flow
+          .from(times, { time: (timeMs) => timeMs })
+          .keyBy(() => 'a')
+          .window('w', { size: 20_000, every: 1_000 }, aggregate),
+      )
+    await times.publishMany([{ data: 30_000 }, { data: 31_500 }])
+    const first = await run('kept', { ...own, combine: true })
+    await pause(world, 5_000)
+    await first.close()
+    await times.publish(33_000)
+    await Promise.all([run('kept', own), run('new', own)])
+    await pause(world, 5_000)
+    const windows = await streams.state<unknown[]>('new', 'w', 'a')
+    expect(windows?.length).toBeGreaterThan(10)
+    expect(await streams.state('kept', 'w', 'a')).toEqual(windows)
+    expect(await streams.state('kept', 'w', 'a', { slices: true })).toHaveLength(3)
+  }))
+
 test('a day that slides by the second keeps a total for each second with events', () =>
   simulated(async (althing) => {
     const { send, see } = await running(althing, {}, (clicks) =>

@@ -76,10 +76,6 @@ export interface SinkNode {
 export interface Graph {
   readonly operators: OperatorNode[]
   readonly sinks: SinkNode[]
-  /** The default of its sources. */
-  readonly maxAheadMs?: number
-  /** Queries return slices by default, so any aggregate with `merge` may use panes. */
-  readonly showsSlices?: boolean
 }
 
 /** An error is laid at the event that the failing step was given. */

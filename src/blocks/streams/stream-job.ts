@@ -1,5 +1,4 @@
 import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
@@ -9,9 +8,8 @@ import type { CallOptions } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import { isOutage, outagePauses } from '../topics/outages.ts'
 import type { Graph } from './graph.ts'
-import { upgradeJob } from './jobs/job-format.ts'
 import type { JobParts } from './jobs/job-parts.ts'
-import { type OpenedJob, openJob } from './jobs/open-job.ts'
+import { type OpenedJob, openJob, revisionToJoin } from './jobs/open-job.ts'
 import { JobMember } from './running/job-member.ts'
 import { Flow } from './stream.ts'
 import { checkFunction, jobSettings } from './stream-options.ts'
@@ -27,7 +25,7 @@ export class StreamJob implements AsyncDisposable {
    * event fails the job.
    */
   readonly done: Promise<void>
-  readonly #outlastsDrain: boolean
+  readonly #isBatch: boolean
   readonly #leaving = sharedAbortController()
 
   /** Starts a job. Applications call `althing.streams.run` instead. */
@@ -40,19 +38,14 @@ export class StreamJob implements AsyncDisposable {
   ): Promise<StreamJob> {
     checkFunction('build', build)
     const settings = jobSettings(options)
-    const graph: Graph = {
-      operators: [],
-      sinks: [],
-      maxAheadMs: keeps(parts.world, 'max-ahead') ? 3_600_000 : 0,
-      showsSlices: keeps(parts.world, 'window-slices'),
-    }
+    const graph: Graph = { operators: [], sinks: [] }
     await build(new Flow(graph))
     return new StreamJob(parts, await openJob(parts, name, graph, settings, call))
   }
 
   private constructor(parts: JobParts, job: OpenedJob) {
     this.name = job.keys.name
-    this.#outlastsDrain = job.settings.isBatch || keeps(parts.world, 'stream-drain')
+    this.#isBatch = job.settings.isBatch
     const { signal } = job.settings
     const leave = (): void => void this.close()
     const ended = sharedAbortController()
@@ -94,7 +87,7 @@ export class StreamJob implements AsyncDisposable {
   /** Drains this object within the shutdown's grace period. `althing.drain()` calls this for you. */
   [drainWithin](budget: ShutdownBudget): Promise<void> {
     // A running job or request may be waiting for the end of a batch run.
-    if (this.#outlastsDrain) return Promise.resolve()
+    if (this.#isBatch) return Promise.resolve()
     return budget.wait(this.close(), () => [
       { block: 'streams', name: this.name, ids: ['the events since its last checkpoint'] },
     ])
@@ -106,7 +99,7 @@ export class StreamJob implements AsyncDisposable {
     const backoff = new Backoff(world.random, outagePauses)
     while (!leaving.aborted) {
       try {
-        const jobRevision = await upgradeJob(parts, this.name, job.jobId, leaving)
+        const jobRevision = await revisionToJoin(parts, this.name, job.jobId, leaving)
         const lease = await keeper.keep(job.settings.ttlMs, { signal: leaving })
         backoff.reset()
         return await new JobMember({ ...parts, ...job, jobRevision, lease, leaving }).run()

@@ -40,17 +40,10 @@ export interface SourceSettings
   readonly idleMs: number | undefined
 }
 
-export function sourceSettings(given: SourceOptions<unknown>, maxAheadMs = 0): SourceSettings {
+export function sourceSettings(given: SourceOptions<unknown>): SourceSettings {
   assertKnownOptions(given, ['time', 'maxDelay', 'idle', 'maxAhead', 'preload', 'from', 'unreadable'])
   const options = isOldPreload(given) ? { ...given, time: undefined, preload: true } : given
-  const {
-    time,
-    maxDelay = 0,
-    maxAhead = maxAheadMs,
-    preload = false,
-    from = 'start',
-    unreadable = 'fail',
-  } = options
+  const { time, maxDelay = 0, maxAhead = 0, preload = false, from = 'start', unreadable = 'fail' } = options
   const { idle = time === undefined || preload ? '2s' : undefined } = options
   if (time !== undefined) checkFunction('time', time)
   checkBoolean('preload', preload)

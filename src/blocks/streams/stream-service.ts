@@ -1,7 +1,6 @@
 import { type Listing, listing } from '../../core/contracts/listing.ts'
 import { callOptions, callNames } from '../../core/contracts/call-options.ts'
 import { lateModule } from '../../core/base/late-module.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import type { Disk } from '../../core/contracts/world.ts'
@@ -129,10 +128,7 @@ export class StreamService extends Service {
     name: string,
     operator: string,
     key: string | number,
-    {
-      slices = keeps(this.world, 'window-slices'),
-      ...options
-    }: CallOptions & { readonly slices?: boolean } = {},
+    { slices = false, ...options }: CallOptions & { readonly slices?: boolean } = {},
   ): Promise<State | undefined> {
     if (typeof slices !== 'boolean') throw invalidArgument('slices', slices, 'true or false')
     const query = { job: checkStreamName('name', name), operator, key: checkedKey('key', key), slices }

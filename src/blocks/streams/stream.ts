@@ -37,7 +37,7 @@ export class Flow {
   from<Data>(topic: Topic<Data>, options: SourceOptions<Data> = {}): Stream<Data> {
     const origin = {
       topic,
-      settings: sourceSettings(options as SourceOptions<unknown>, this.#graph.maxAheadMs),
+      settings: sourceSettings(options as SourceOptions<unknown>),
     }
     return new Stream(this.#graph, [{ origin, steps: [], isPartitioned: true }])
   }
@@ -178,7 +178,7 @@ export class KeyedStream<Data> extends Stream<Data> {
     aggregate: Aggregate<Data, Total, Result>,
   ): Results<WindowResult<Result>, Data> {
     checkAggregate(aggregate)
-    return this.#operator(name, windowNode(shape, aggregate, this.graph.showsSlices))
+    return this.#operator(name, windowNode(shape, aggregate))
   }
 
   /** Emits the key's running total after each event, including late ones. */

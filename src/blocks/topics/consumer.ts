@@ -1,4 +1,3 @@
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { warningIfSlow } from '../../core/block/slow-close.ts'
 import { interrupt } from '../../core/block/interrupt.ts'
 import { callOptions, callNames } from '../../core/contracts/call-options.ts'
@@ -211,14 +210,11 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
   }
 
   /**
-   * Commits finished messages and leaves the group. With `compatibility: '0.5'` it waits for the current message,
+   * Commits finished messages and leaves the group. It waits for the current message,
    * so inside the loop, use `break` instead. Idempotent.
    */
   close(): Promise<void> {
-    const { world } = this.#parts
-    return keeps(world, 'close-waits') && this.#handlers === undefined
-      ? this[interrupt]()
-      : warningIfSlow(world, { topic: this.name }, this.drain())
+    return warningIfSlow(this.#parts.world, { topic: this.name }, this.drain())
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -5,6 +5,7 @@ import type { Store } from '../../core/contracts/store.ts'
 import { settledWithin } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { isAbsent, putJson, writtenAt } from '../../core/block/key-operations.ts'
+import { untilOlderProcessesLeave } from '../../core/block/older-processes.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import { lostError } from '../../core/leases/loss-cause.ts'
 import { randomId } from '../../core/block/names.ts'
@@ -101,9 +102,10 @@ export class GroupMember<Data> {
   }
 
   async #join(): Promise<void> {
-    const { store, world, keys, lease, program, settings } = this.#parts
+    const { store, keys, lease, program, settings } = this.#parts
     const record: MemberRecord = { program, althing: version, assignment: settings.assignment }
     const { signal } = this.#over
+    await untilOlderProcessesLeave(this.#parts, keys.range('members').key, signal)
     await store.txn({ then: [putJson(keys.of('members', this.#id), record, lease.id)] }, { signal })
   }
 

@@ -22,7 +22,7 @@ const maxNames = { servers: 8, all: 16, length: 200 }
 const keyOf = (place = ''): string => `${writersPrefix}logs/${encodeURIComponent(place).slice(0, 400)}`
 const copyOf = async (store: Store): Promise<string> => (await store.control?.incarnation?.())?.copy ?? ''
 
-/** Release 0.4 knows only this record, and it still guards a log without a mark. */
+/** This record guards a log that has no mark. */
 export async function noteAddress(store: Store, place: string): Promise<void> {
   await store.txn({ then: [putJson(keyOf(place), await copyOf(store))] })
 }

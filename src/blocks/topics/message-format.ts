@@ -33,9 +33,9 @@ const loneSurrogate = /\p{Surrogate}/u
 
 const parseWithDates = (text: string): unknown => parseExactJson(text, 'shared+dates')
 
-const json = (world: World, parse = parseSharedJson, dialect = valueDialects.shared): Codec<unknown> => ({
+const json = (parse: (text: string) => unknown): Codec<unknown> => ({
   encode: (data) => {
-    const text = valueJson('data', checkLoss('data', data), dialect)
+    const text = valueJson('data', checkLoss('data', data), valueDialects.shared)
     if (text === '') throw invalidArgument('data', data, 'a JSON value')
     // Takes small buffers from a pool, which TextEncoder does not.
     return Buffer.from(text)
@@ -58,9 +58,8 @@ export class MessageFormat<Data> {
 
   constructor(options: TopicOptions<Data>, world: World) {
     this.#options = options
-    const hasDates = options.codec === undefined && valueDialects.shared !== 'shared'
-    this.#codec = options.codec ?? (json(world, hasDates ? parseWithDates : undefined) as Codec<Data>)
-    this.#withoutDates = hasDates ? json(world) : undefined
+    this.#codec = options.codec ?? (json(parseWithDates) as Codec<Data>)
+    this.#withoutDates = options.codec === undefined ? json(parseSharedJson) : undefined
     this.#turn = options.partitioner === 'round-robin' ? world.random.integer(0, logLimits.partitionsMax) : 0
   }
 

@@ -34,8 +34,6 @@ export interface HandlerParts<Data> {
   fail(this: void, error: unknown): void
 }
 
-/** The call is new in 0.6, so no program relies on an older rule for failures. */
-const rules = { compatibility: '0.6' } as const
 /** Buffered messages need no input, so a busy loop would keep timers and sockets waiting. */
 const yieldEveryMs = 20
 

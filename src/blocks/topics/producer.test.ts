@@ -23,7 +23,7 @@ test('a producer sheds steady overload at once, keeps order, and takes a burst',
         [25, 10_000],
       ],
       async (index) => {
-        stored[(await topic.publish(data, { timeoutMs: 2_000 })).offset ?? 0] = index
+        stored[(await topic.publish(data, { timeout: 2_000 })).offset ?? 0] = index
       },
     )
     const steady = calls.filter(({ atMs }) => atMs >= 4_000 && atMs < 7_000)
@@ -51,7 +51,7 @@ test('at ten times its capacity, a producer sheds its backlog before the buffer 
     const data = new Uint8Array(450_000)
     const stored: number[] = []
     const calls = await offer(app.world, [[1_000, 5_000]], async (index) => {
-      stored[(await topic.publish(data, { timeoutMs: 2_000 })).offset ?? 0] = index
+      stored[(await topic.publish(data, { timeout: 2_000 })).offset ?? 0] = index
     })
     const steady = calls.filter(({ atMs }) => atMs >= 2_000)
     expect(steady.length - failed(steady).length).toBeGreaterThan(0.85 * 300)

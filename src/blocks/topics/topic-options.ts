@@ -1,8 +1,6 @@
 // Checks of what users pass. Each function throws `invalid-argument`.
 import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
-import type { World } from '../../core/contracts/world.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { byteCount } from '../../core/contracts/byte-size.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
@@ -111,13 +109,9 @@ export interface ConsumeSettings
   readonly hasHandOverTimeout?: boolean
 }
 
-export function consumeSettings(
-  options: ConsumeOptions,
-  world: Pick<World, 'compatibility'> = {},
-): ConsumeSettings {
+export function consumeSettings(options: ConsumeOptions): ConsumeSettings {
   assertKnownOptions(options, [...Object.keys(consumeDefaults), 'signal'])
-  const handOverTimeout = keeps(world, 'hand-over-timeout') ? '30s' : consumeDefaults.handOverTimeout
-  const given = withDefaults({ ...consumeDefaults, handOverTimeout } as const, options)
+  const given = withDefaults(consumeDefaults, options)
   const { assignment, commit, from, unreadable } = given
   checkOneOf('assignment', assignment, assignments)
   checkOneOf('commit', commit, ['auto', 'manual'])

@@ -94,7 +94,7 @@ export class TopicService extends Service {
     this.held.set(this.#catalog, () => this.#closeAll())
   }
 
-  /** @deprecated Internal. */
+  /** @internal */
   static internalsOf(service: TopicService): TopicInternals {
     return {
       catalog: service.#catalog,
@@ -254,7 +254,7 @@ export class TopicService extends Service {
     const consumer = new Consumer({
       ...topic,
       keys: new GroupKeys(topic.name, group),
-      settings: consumeSettings(options, this.world),
+      settings: consumeSettings(options),
       signal: options.signal,
       keeper: this.keeper,
       transactions: this.#transactions,

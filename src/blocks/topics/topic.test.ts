@@ -120,10 +120,10 @@ describe('publishing', () => {
       }))
       const orders = topics.open('orders')
       await orders.describe()
-      const sent = failureOf(orders.publish(1, { timeoutMs: 500 }))
+      const sent = failureOf(orders.publish(1, { timeout: 500 }))
       await sleep(app.world, 100)
       const stop = new AbortController()
-      const waiting = [orders.publish(2, { signal: stop.signal }), orders.publish(3, { timeoutMs: 10 })]
+      const waiting = [orders.publish(2, { signal: stop.signal }), orders.publish(3, { timeout: 10 })]
       stop.abort()
       expect(await Promise.all([sent, ...waiting.map(failureOf)])).toMatchObject([
         { code: 'timeout', outcome: 'unknown' },

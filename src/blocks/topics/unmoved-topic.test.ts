@@ -51,14 +51,14 @@ test('a failed lookup does not skip the check', () =>
     await expect(assertNothingUnmoved({ store, log }, 'orders', find, {})).rejects.toThrow('down')
   }))
 
-test("an outage of the store's own log fails the check under 0.5, and other failures are logged", () =>
+test("an outage of the store's own log fails the check, and other failures are logged", () =>
   simulate(async ({ store, world }) => {
     const [log, lines] = [await store.openLog!(), [] as string[]]
     const logger = { log: (level: string, text: string) => void lines.push(`${level}: ${text}`) }
-    const check = (code: ErrorCode, compatibility: '0.4' | '0.5' = '0.5') => {
+    const check = (code: ErrorCode) => {
       const failing = overriding(store, { openLog: () => Promise.reject(refusal(code, 'no')) })
       return assertNothingUnmoved(
-        { store: failing, log, world: { ...world, logger, compatibility } },
+        { store: failing, log, world: { ...world, logger } },
         'a',
         async () => undefined,
         {},
@@ -67,5 +67,4 @@ test("an outage of the store's own log fails the check under 0.5, and other fail
     await expect(check('unavailable')).rejects.toMatchObject({ code: 'unavailable' })
     await check('permission-denied')
     expect(lines).toEqual([expect.stringContaining('warn: could not check')])
-    await expect(check('unavailable', '0.4')).resolves.toBeUndefined()
   }))

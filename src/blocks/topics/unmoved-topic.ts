@@ -1,4 +1,3 @@
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { endingWith } from '../../core/base/ending-with.ts'
@@ -31,7 +30,7 @@ export async function assertNothingUnmoved(
   const needed = await look().catch((error: unknown) => {
     const { code, retryable } = asAlthingError(error)
     const isOutage = retryable || code === 'timeout'
-    if (code === 'aborted' || (isOutage && !keeps(world ?? {}, 'unchecked-topic'))) throw error
+    if (code === 'aborted' || isOutage) throw error
     // A process that can never use the store's own log has never needed to.
     if (world)
       reportFailure(world, "could not check whether the option log hides the store's own topics", error)

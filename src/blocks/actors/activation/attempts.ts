@@ -17,7 +17,6 @@ import { failWake } from './wake-and-sleep.ts'
 import { asAttempt } from '../../../core/retries/work-attempt.ts'
 import { wishOf } from '../../../core/retries/retry-errors.ts'
 import { responseError } from '../../../core/retries/judge-failure.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 
 /** A method, a `wake` or a look-up that has returned a promise. */
 export interface Attempt {
@@ -84,7 +83,7 @@ export class Attempts {
     try {
       const call = (): unknown => method(turn, request.input as never)
       const run = request.mailKey === undefined ? call : () => asAttempt(turn, call)
-      result = request.around(shutdown === undefined ? run : () => shutdown.around(run), parts.context)
+      result = request.around(shutdown === undefined ? run : () => shutdown.around(run))
     } catch (error) {
       isThrown = true
       result = error
@@ -178,7 +177,7 @@ export class Attempts {
   /** No caller reads the response that a tell or timer returns. */
   #judged(answer: Answer): Answer {
     const { request, isThrown, value } = answer
-    if (isThrown || request.mailKey === undefined || keeps(this.#silo.world, 'failure-rule')) return answer
+    if (isThrown || request.mailKey === undefined) return answer
     const error = responseError(value)
     return error === undefined ? answer : answerOf(request, true, error)
   }
@@ -199,7 +198,7 @@ export class Attempts {
     const key = isReader || (ending === 'quick' && isLongCall(request)) ? undefined : request.key
     const commits = !isThrown && (write ?? key ?? request.mailKey) !== undefined
     const answer = commits ? this.#commit(turn, returned) : returned
-    const followUp = answer.isThrown ? request.afterFailure?.(answer.value, ending === 'stopped') : undefined
+    const followUp = answer.isThrown ? request.afterFailure?.(answer.value) : undefined
     if (followUp !== undefined) return this.start(actor, followUp, false)
     // At once, so that the sender's next tell does not overtake this one.
     if (answer.isThrown && request.mailKey !== undefined) request.refuse(answer.value)
@@ -233,7 +232,7 @@ export class Attempts {
     const write = new Write(actor)
     const confirmations = cancels?.map((cancel) => answerOf(cancel, false, true)) ?? []
     for (const each of isKept ? [answer, ...confirmations] : confirmations)
-      recordOutcome(write, writer.room, each, this.#silo.kind.dialect, this.#silo.world)
+      recordOutcome(write, writer.room, each)
     if (mustLast || cancels?.some(({ isRemote }) => isRemote) === true) writer.add(write)
     for (const each of confirmations) writer.answer(actor, each)
   }

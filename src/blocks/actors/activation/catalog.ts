@@ -44,9 +44,9 @@ export class Catalog {
     this.#actors.set(actor.id, actor)
     dispatcher.mailboxes.add(actor, request)
     this.loader.add(actor)
-    const excess = this.size - settings.awakeMax
+    const excess = this.size - settings.maxAwake
     // Several at once: the search for the oldest passes the gaps that the last ones left.
-    const spare = Math.min(256, Math.floor(settings.awakeMax / 100))
+    const spare = Math.min(256, Math.floor(settings.maxAwake / 100))
     if (excess > 0) this.#collectOldest(excess + spare, this.#tick, 1_000)
   }
 
@@ -94,7 +94,7 @@ export class Catalog {
   #perform(actor: Activation, effect: ActivationEffect, error: unknown): void {
     switch (effect) {
       case 'openMailbox':
-        if (this.size > Math.min(unpackedMax, this.#silo.settings.awakeMax / 2))
+        if (this.size > Math.min(unpackedMax, this.#silo.settings.maxAwake / 2))
           this.packer.packSoon(actor, actor.loaded)
         actor.loaded = undefined
         return this.#silo.dispatcher.openMailbox(actor)

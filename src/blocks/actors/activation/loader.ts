@@ -1,6 +1,6 @@
 import { AdmissionQueue } from '../../../core/admission/admission-queue.ts'
 import { byteStringFromText, textFromBytes } from '../../../core/base/bytes.ts'
-import { parseExactJson } from '../../../core/base/exact-json.ts'
+import { freezeIfPlain, parseExactJson } from '../../../core/base/exact-json.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 import { frozenJson } from '../actor-kind.ts'
@@ -170,10 +170,8 @@ function readSingly(store: PartitionStore, keys: readonly string[]): Promise<(Ke
 function parsed({ key, value }: KeyValue): { readonly text: string; readonly value: unknown } {
   try {
     const text = textFromBytes(value)
-    return {
-      text,
-      value: frozenJson(key, parseExactJson(text), text.includes('\t') ? 'dated+types' : 'dated'),
-    }
+    const field = parseExactJson(text)
+    return { text, value: freezeIfPlain(field) ? field : frozenJson(key, field) }
   } catch {
     throw refusal(
       'corrupt',

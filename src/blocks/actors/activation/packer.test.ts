@@ -21,7 +21,7 @@ async function crowdedHost(app: App) {
       isFrozen: ({ state }) => [state, state.items, ...state.items].every(Object.isFrozen),
     },
   })
-  await actors.host({ awakeMax: 8 })
+  await actors.host({ maxAwake: 8 })
   for (const id of 'wxyz') await actors.call(id, 'get')
   return { actors, slept }
 }
@@ -73,26 +73,23 @@ test('a state that is no longer JSON stays as it is, and the host goes on', asyn
 
 test('packing reuses the text of a field only while that is unchanged', async () => {
   await simulate(async (app) => {
-    const actors = new ActorService({ ...app, world: { ...app.world, compatibility: '0.5' } }).open(
-      'fields',
-      {
-        state: { first: [0], unused: {}, at: new Date(0), last: '' },
-        methods: {
-          fill(self) {
-            self.set('first', [1])
-            self.set('at', new Date(1))
-            self.set('last', '\0')
-          },
-          change(self) {
-            self.state.at.setTime(self.state.at.getTime() + 1)
-            self.set('at', self.state.at)
-            self.set('last', `${self.state.last}x`)
-          },
-          get: (self) => self.state,
+    const actors = new ActorService(app).open('fields', {
+      state: { first: [0], unused: {}, at: new Date(0), last: '' },
+      methods: {
+        fill(self) {
+          self.set('first', [1])
+          self.set('at', new Date(1))
+          self.set('last', '\0')
         },
+        change(self) {
+          self.state.at.setTime(self.state.at.getTime() + 1)
+          self.set('at', self.state.at)
+          self.set('last', `${self.state.last}x`)
+        },
+        get: (self) => self.state,
       },
-    )
-    await actors.host({ awakeMax: 1 })
+    })
+    await actors.host({ maxAwake: 1 })
     await actors.call('a', 'fill')
     for (const pauseMs of [5_000, 70_000, 5_000]) {
       await sleep(app.world, pauseMs)

@@ -72,7 +72,7 @@ export class Packer {
     texts.forEach((text, index) => {
       if (text === '') return
       const [field, value] = [this.#fields[index] as string, parseExactJson(text)]
-      state[field] = text.includes('[\t') ? frozenJson(field, value, 'dated+types') : deeplyFrozen(value)
+      state[field] = text.includes('[\t') ? frozenJson(field, value) : deeplyFrozen(value)
     })
     return { state: Object.freeze(state), texts, packed }
   }
@@ -98,7 +98,7 @@ export class Packer {
         if (value === defaults[field]) return ''
         const text = before?.state[field] === value ? before?.texts[index] : undefined
         // A tab may mark a date, which can change although it is frozen.
-        return text === undefined || text.includes('\t') ? exactJson(value, 'dated+types') : text
+        return text === undefined || text.includes('\t') ? exactJson(value) : text
       })
       const packed = texts.join(separator)
       // Counting the bytes also joins the pieces in which V8 has built the text.

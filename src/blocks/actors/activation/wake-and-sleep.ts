@@ -1,3 +1,4 @@
+import { detached } from '../../../core/base/async-context.ts'
 import type { AnyState } from '../actor-kind.ts'
 import { builtIn } from '../actor-parts.ts'
 import type { Silo } from '../hosting/silo.ts'
@@ -29,7 +30,7 @@ export function failWake({ catalog, dispatcher, attempts }: Silo, actor: Activat
 }
 
 export function runSleep(silo: Silo, actor: Activation): void {
-  const { kind, catalog, parts } = silo
+  const { kind, catalog } = silo
   if (kind.sleep === undefined) return
   const { id, memory } = actor
   const warn = (error: unknown): void =>
@@ -37,9 +38,7 @@ export function runSleep(silo: Silo, actor: Activation): void {
       id,
     })
   try {
-    const result: unknown = parts.context(() =>
-      kind.sleep?.({ id, state: catalog.packer.stateOf(actor), memory }),
-    )
+    const result: unknown = detached(() => kind.sleep?.({ id, state: catalog.packer.stateOf(actor), memory }))
     if (isThenable(result)) result.then(undefined, warn)
   } catch (error) {
     warn(error)
@@ -63,7 +62,7 @@ function runWake(silo: Silo, actor: Activation): void {
   }
   let memory: unknown
   try {
-    memory = silo.parts.context(() => silo.kind.wake?.({ id, state, token: partition.token }))
+    memory = detached(() => silo.kind.wake?.({ id, state, token: partition.token }))
   } catch (error) {
     return failed(error)
   }
@@ -88,7 +87,7 @@ async function migrate(silo: Silo, actor: Activation, other: OtherVersion): Prom
     const isMoving = silo.rebalancer.pin(partition, ({ version = 1 }) => version >= other.version)
     return failWake(silo, actor, isMoving ? undefined : newerState(id, other.version, silo.kind.version))
   }
-  const migrating = silo.parts.context(() => migrated(actor, silo, other))
+  const migrating = detached(() => migrated(actor, silo, other))
   const turn = await silo.attempts.timed(actor, migrating).catch((error: unknown) => {
     const message = "an actor's migrate function failed to upgrade its stored state to the current version"
     silo.warn(message, error, { id })

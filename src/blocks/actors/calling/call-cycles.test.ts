@@ -1,4 +1,4 @@
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { type App, failureOf, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
 import { ActorService } from '../actor-service.ts'
 import { type Counter, type Counters, hostScripted, openCounters } from '../actors.test-support.ts'
@@ -14,7 +14,7 @@ test.each<[string, Ask]>([
   ['one of several', (_, counters) => Promise.all(['a', 'c'].map((id) => counters.call(id, 'add', 1)))],
 ])('a call that closes a cycle fails, names it and never runs: %s', (_, ask) =>
   simulate(async (app) => {
-    const { counters, inside } = await hostScripted(app, { timeout: '10m', failCycles: true })
+    const { counters, inside } = await hostScripted(app, { timeout: '10m' })
     const startMs = app.world.clock.monotonicMs()
     const error = await failureOf(inside('a', () => inside('b', (self) => ask(app, counters, self))))
     const cycle = ['counters/b.run', 'counters/a.add']
@@ -35,7 +35,6 @@ test.each<[string, Ask]>([
   simulate(async (app) => {
     const { counters, inside } = await hostScripted(app, {
       timeout: '10m',
-      failCycles: true,
       readOnly: ['get'],
     })
     const slowly = async (self: Counter): Promise<void> => {
@@ -51,7 +50,7 @@ test('two requests that lock each other across types and processes are noticed',
   simulate(async (app, bed) => {
     const open = (on: App) => {
       const run = (): Promise<unknown> => sleep(on.world, 2_000).then(() => others.call('b', 'ping'))
-      const counters = openCounters(on, { timeout: '10m', failCycles: true, run })
+      const counters = openCounters(on, { timeout: '10m', run })
       const methods = {
         ping: () => {},
         ask: () => sleep(on.world, 500).then(() => counters.call('a', 'get')),
@@ -59,7 +58,6 @@ test('two requests that lock each other across types and processes are noticed',
       const others = new ActorService(on).open('others', {
         state: {},
         timeout: '10m',
-        failCycles: true,
         methods,
       })
       return { counters, others }
@@ -69,16 +67,4 @@ test('two requests that lock each other across types and processes are noticed',
     await counters.host()
     const errors = await Promise.all([counters.call('a', 'run'), others.call('b', 'ask')].map(failureOf))
     expect(String(errors)).toContain('counters/a.get -> others/b.ping')
-  }))
-
-test('by default a cycle is only logged, so a slow timer can still end it', () =>
-  simulate(async (app) => {
-    const log = vi.spyOn(app.world.logger, 'log')
-    const { counters, inside } = await hostScripted(app, { timeout: '10m' })
-    const ask = () => Promise.race([counters.call('a', 'add', 1), sleep(app.world, 30_000)])
-    await inside('a', () => inside('b', ask))
-    expect(await counters.call('a', 'add', 0)).toBe(1)
-    expect(
-      log.mock.calls.filter(([, text]) => text.includes('counters/b.run -> counters/a.add')),
-    ).toHaveLength(1)
   }))

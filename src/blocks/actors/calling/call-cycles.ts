@@ -6,7 +6,6 @@ import type { Activation } from '../activation/activation.ts'
 import type { Attempt, Attempts } from '../activation/attempts.ts'
 import { builtIn, type Request } from '../actor-parts.ts'
 import type { Silo } from '../hosting/silo.ts'
-import { hasMethod } from '../legacy/older-peers.ts'
 import { callCycle } from '../methods/method-errors.ts'
 import type { Call } from './call.ts'
 import type { Caller } from './caller.ts'
@@ -18,7 +17,6 @@ export interface Waits {
   readonly calls: Map<Call, Caller>
   /** The origins of the probes that it has passed on in this round. */
   readonly origins: Set<string>
-  isCycleLogged?: true
 }
 
 interface Probe {
@@ -69,11 +67,7 @@ export class CallGraph {
 }
 
 /** Answers true for a cycle, since a call to a straggler waits at its caller, and must fail there. */
-export function answerProbe(
-  { dispatcher, kind, world }: Silo,
-  actor: Activation | undefined,
-  request: Request,
-): void {
+export function answerProbe({ dispatcher }: Silo, actor: Activation | undefined, request: Request): void {
   const { origin, serial, path } = (request.input ?? {}) as Probe
   const isFollowed = (each: Request | undefined): boolean => each?.serial() === serial
   const serving = actor?.attempts.find((each) => isFollowed(each.request))
@@ -82,12 +76,6 @@ export function answerProbe(
     return request.succeed(undefined, undefined)
   const isBlocked = serving === undefined && (actor.isStraggler || actor.mailbox?.some(isFollowed) === true)
   const isCycle = isBlocked && attempt.waits.name === origin && attempt.stop === undefined
-  if (isCycle && !kind.failsCycles) {
-    const advice = 'set failCycles on the actor type, so that the call fails instead of waiting for a timeout'
-    if (!attempt.waits.isCycleLogged) world.logger.log('warn', callCycle(path).message, { advice })
-    attempt.waits.isCycleLogged = true
-    return request.succeed(false, undefined)
-  }
   if (isCycle) for (const call of dispatcher.mailboxes.take(actor, isFollowed)) call.refuse(callCycle(path))
   else if (isBlocked || serving !== undefined) sendProbes(attempt, origin, path)
   request.succeed(isCycle, undefined)
@@ -105,7 +93,7 @@ function sendProbes({ waits, stop }: Attempt, origin: string, before: readonly s
   waits.origins.add(origin)
   for (const [call, caller] of waits.calls) {
     if (call.isOver) waits.calls.delete(call)
-    if (call.isOver || caller.view?.hosts.every((host) => hasMethod(host, builtIn.probe)) !== true) continue
+    if (call.isOver || caller.view === undefined) continue
     const path = [...before, `${caller.type}/${call.id}.${call.method}`]
     const probe: Probe = { origin, serial: call.serial(), path }
     caller.call(call.id, builtIn.probe, probe, { timeoutMs: graceMs }, true).then(

@@ -1,14 +1,13 @@
 import { captureContext } from '../../../core/base/async-context.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { isAlthingError, withOutcome } from '../../../core/contracts/errors.ts'
+import type { CallOptions } from '../../../core/contracts/store.ts'
 import { currentOperation } from '../../../core/contracts/tracing.ts'
 import { countSince, workStart } from '../../../core/contracts/work-meter.ts'
 import type { Request } from '../actor-parts.ts'
-import type { ActorCallOptions } from '../actor-types.ts'
-import { isMissingMethod } from '../legacy/older-peers.ts'
+import { isMissingMethod } from '../methods/method-errors.ts'
 import { asIfSent, copyOf, errorJson, errorOfWire } from '../wire.ts'
 import type { Caller } from './caller.ts'
-import type { Setting } from '../../../core/contracts/call-options.ts'
 
 /** One call, over all its attempts. A call that is answered at once needs no clock, no timer and only a settled promise. */
 export class Call implements Request {
@@ -17,8 +16,7 @@ export class Call implements Request {
   readonly method: string
   readonly input: unknown
   readonly key: string | undefined
-  options: Pick<ActorCallOptions, 'timeoutMs' | 'signal'> | undefined
-  keepsKey: boolean | undefined
+  options: CallOptions | undefined
   readonly operation = currentOperation()
   /** The method runs in its own caller's context, whichever call came before it. */
   readonly around = captureContext()
@@ -87,11 +85,6 @@ export class Call implements Request {
     return !this.isOver
   }
 
-  /** Its input was checked when the call was made. */
-  get isChecked(): boolean {
-    return this.#owner.kind.checksValues
-  }
-
   get caller(): string {
     return this.#owner.name
   }
@@ -113,10 +106,9 @@ export class Call implements Request {
 
   /** From a host in this process. */
   succeed(result: unknown): void {
-    const { checksValues, copiesValues, dialect } = this.#owner.kind
+    const convert = this.#owner.kind.copiesValues ? copyOf : asIfSent
     try {
-      if (copiesValues) this.deliver(copyOf('the result', result, dialect))
-      else this.deliver(checksValues ? asIfSent('the result', result, dialect) : result)
+      this.deliver(convert('the result', result))
     } catch (error) {
       this.fail(error)
     }
@@ -162,14 +154,7 @@ export class Call implements Request {
 
 /** For `copyValues`: its error passes through JSON, wherever the actor runs. */
 export class CopiedCall extends Call {
-  readonly #setting: Setting
-
-  constructor(setting: Setting, ...call: ConstructorParameters<typeof Call>) {
-    super(...call)
-    this.#setting = setting
-  }
-
   override fail(error: unknown): void {
-    super.fail(isAlthingError(error) ? error : errorOfWire(parseExactJson(errorJson(this.#setting, error))))
+    super.fail(isAlthingError(error) ? error : errorOfWire(parseExactJson(errorJson(error))))
   }
 }

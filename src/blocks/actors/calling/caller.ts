@@ -5,17 +5,16 @@ import { checkedName, randomId } from '../../../core/block/names.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { callOptions } from '../../../core/contracts/call-options.ts'
 import { AlthingError, type ErrorCode, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import type { CallOptions } from '../../../core/contracts/store.ts'
 import { abortedError } from '../../../core/contracts/waiting.ts'
 import type { Clock, Timer } from '../../../core/contracts/world.ts'
 import { unreachableAdvice } from '../../../core/peers/peer-address.ts'
 import { partitionOf } from '../actor-keys.ts'
 import { actorLimits, type ActorParts, builtIn, longCallMark, shownMethod } from '../actor-parts.ts'
-import type { ActorCallOptions } from '../actor-types.ts'
-import { followViews, type LiveHost, type View } from '../directory.ts'
+import { followViews, hasMethod, type LiveHost, type View } from '../directory.ts'
 import { addressOptions } from '../handshake.ts'
 import { homeOf } from '../homes/home-map.ts'
 import type { Silo } from '../hosting/silo.ts'
-import { hasMethod } from '../legacy/older-peers.ts'
 import { asIfSent, copyOf } from '../wire.ts'
 import { CallGraph } from './call-cycles.ts'
 import { Call, CopiedCall } from './call.ts'
@@ -30,7 +29,12 @@ export interface LocalHost {
   viewFailed(error: unknown): void
 }
 
-const optionNames = ['key', 'keepKey', 'timeoutMs', 'signal']
+/** The options of a call or tell. */
+export interface KeyedOptions extends CallOptions {
+  readonly key?: string | undefined
+}
+
+const optionNames = ['key', 'timeoutMs', 'signal']
 const urgentMethods: readonly string[] = [builtIn.cancel, builtIn.destroy, builtIn.probe]
 const retryMs = { min: 10, max: 200 }
 /** Calls that are due within this time of each other time out together. */
@@ -90,7 +94,7 @@ export class Caller {
     id: string,
     method: string,
     input: unknown,
-    given: ActorCallOptions | undefined,
+    given: KeyedOptions | undefined,
     isBuiltIn = false,
   ): Promise<unknown> {
     const { kind } = this.#parts
@@ -102,13 +106,11 @@ export class Caller {
       const isLong = timeoutMs > actorLimits.timeoutMsMax
       const key = options?.key ?? (isLong ? `${longCallMark}${this.name}.${number}` : undefined)
       if (!isBuiltIn) kind.assertMethod(method)
-      const { copiesValues, checksValues, dialect } = kind
-      call = copiesValues
-        ? new CopiedCall(this.#parts.world, this, number, id, method, copyOf('input', input, dialect), key)
-        : new Call(this, number, id, method, checksValues ? asIfSent('input', input, dialect) : input, key)
+      call = kind.copiesValues
+        ? new CopiedCall(this, number, id, method, copyOf('input', input), key)
+        : new Call(this, number, id, method, asIfSent('input', input), key)
       call.timeoutMs = timeoutMs
       call.options = options && { timeoutMs: options.timeoutMs, signal: options.signal }
-      call.keepsKey = options?.keepKey ?? ((kind.keepsKeys && options?.key !== undefined) || undefined)
     } catch (error) {
       return Promise.reject(error)
     }
@@ -119,7 +121,7 @@ export class Caller {
     return call.promise()
   }
 
-  async tell(id: string, method: string, input: unknown, given?: ActorCallOptions): Promise<void> {
+  async tell(id: string, method: string, input: unknown, given?: KeyedOptions): Promise<void> {
     const options = this.#checked(id, given) ?? {}
     this.#teller ??= new Teller(this.#parts)
     await this.#teller.tell(id, method, input, options)
@@ -187,7 +189,7 @@ export class Caller {
     this.#retry?.cancel()
   }
 
-  #checked(id: string, given: ActorCallOptions | undefined): ActorCallOptions | undefined {
+  #checked(id: string, given: KeyedOptions | undefined): KeyedOptions | undefined {
     if (this.#isClosed) throw this.#closedError()
     checkedName('id', id)
     const options = callOptions(given, optionNames)
@@ -311,18 +313,17 @@ export class Caller {
   }
 }
 
-function checkOptions(options: ActorCallOptions, timeoutMsMax: number): void {
-  const { key, keepKey = false, timeoutMs, signal } = options
-  if (typeof keepKey !== 'boolean') throw invalidArgument('keepKey', keepKey, 'true or false')
+function checkOptions(options: KeyedOptions, timeoutMsMax: number): void {
+  const { key, timeoutMs, signal } = options
   if (key !== undefined) checkedName('key', key)
   if (
     timeoutMs !== undefined &&
     !(typeof timeoutMs === 'number' && timeoutMs > 0 && timeoutMs <= timeoutMsMax)
   )
     throw invalidArgument(
-      'timeoutMs',
+      'timeout',
       timeoutMs,
-      `more than 0 and at most ${timeoutMsMax} (to wait longer, raise the actor type's 'timeout')`,
+      `more than 0 and at most ${timeoutMsMax} ms (to wait longer, raise the actor type's 'timeout')`,
     )
   if (signal === undefined) return
   if (typeof signal?.addEventListener !== 'function')

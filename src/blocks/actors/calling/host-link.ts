@@ -1,17 +1,13 @@
-import { keeps } from '../../../core/contracts/compatibility.ts'
-import { valueDialects } from '../../../core/contracts/values.ts'
 import { detached } from '../../../core/base/async-context.ts'
 import { bytesFromText } from '../../../core/base/bytes.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import { TransientMap } from '../../../core/base/transient.ts'
 import { untilTickMs } from '../../../core/contracts/beat.ts'
-import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { formatTraceparent } from '../../../core/contracts/trace-context.ts'
 import type { Connection, Timer, World } from '../../../core/contracts/world.ts'
 import type { LiveHost } from '../directory.ts'
 import { dialHost, greet } from '../handshake.ts'
-import { assertKeepsKeys } from '../legacy/older-peers.ts'
 import {
   answers,
   Channel,
@@ -65,9 +61,7 @@ export class HostLink {
       )
     let json: string
     try {
-      if (call.keepsKey) assertKeepsKeys(this.#host)
-      if (!call.isChecked) checkLoss('input', call.input)
-      json = requestJson(this.#world, call, partition, token, leftMs)
+      json = requestJson(call, partition, token, leftMs)
     } catch (error) {
       return call.refuse(error)
     }
@@ -144,7 +138,7 @@ export class HostLink {
       if (call === undefined) continue
       this.#sent.delete(number)
       if (answer === answers.succeeded) call.deliver(value)
-      else if (answer === answers.failed) call.fail(errorOfWire(value, !keeps(this.#world, 'remote-reject')))
+      else if (answer === answers.failed) call.fail(errorOfWire(value))
       else if (answer === answers.refused) call.refuse(refusalOfWire(value))
       else call.again(answer !== answers.again)
     }
@@ -166,11 +160,11 @@ export class HostLink {
 }
 
 /** A `WireRequest`. */
-function requestJson(world: World, call: Call, partition: number, token: number, leftMs: number): string {
-  const input = messageJson('input', call.input, valueDialects.internal)
+function requestJson(call: Call, partition: number, token: number, leftMs: number): string {
+  const input = messageJson('input', call.input)
   const trace = call.operation?.context
-  const keyFlag = call.keepsKey ? requestFlags.keepsKey : requestFlags.dropsKey
-  const flags = (call.isRepeat ? requestFlags.isRepeat : 0) | (call.keepsKey === undefined ? 0 : keyFlag)
+  const flags =
+    (call.isRepeat ? requestFlags.isRepeat : 0) | (call.key === undefined ? 0 : requestFlags.keepsKey)
   const key = call.key === undefined ? 0 : JSON.stringify(call.key)
   return (
     `[${call.number},${partition},${token},${JSON.stringify(call.id)},${JSON.stringify(call.method)},${key},` +

@@ -33,9 +33,9 @@ export class Teller {
   async tell(id: string, method: string, input: unknown, options: ActorTellOptions): Promise<void> {
     const { world, kind } = this.#parts
     kind.assertMethod(method)
-    const { isRetried } = kind.retry
-    if (kind.refusesLoss) checkLoss('input', input)
-    const record = { id, method, input, isRetried, from: this.#name, traceparent: currentTraceparent() }
+    checkLoss('input', input)
+    const traceparent = currentTraceparent()
+    const record: MailRecord = { id, method, input, isRetried: true, from: this.#name, traceparent }
     this.#lastMs = Math.max(this.#lastMs, Math.floor(world.clock.wallMs()))
     const order = `${sortable(this.#lastMs)}.${sortable(++this.#count)}.${this.#name}`
     const checking = kind.checkInput(method, input)
@@ -47,10 +47,10 @@ export class Teller {
   async store(record: MailRecord, order: string, { key, ...call }: ActorTellOptions): Promise<void> {
     const { world, kind } = this.#parts
     const { id, method } = record
-    let json = messageJson('input', record, kind.dialect)
+    let json = messageJson('input', record)
     // A tell that fits only without its key goes without.
     if (record.key !== undefined && Buffer.byteLength(json) > storeLimits.valueBytesMax)
-      json = messageJson('input', { ...record, key: undefined }, kind.dialect)
+      json = messageJson('input', { ...record, key: undefined })
     const value = checkedValue('the input of tell()', json, storeLimits)
     this.#partitions ??= await settlePartitions(this.#parts, call)
     const partition = partitionOf(id, this.#partitions)

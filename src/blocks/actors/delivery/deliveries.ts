@@ -1,4 +1,3 @@
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import type { ActorKeys } from '../actor-keys.ts'
 import type { Silo } from '../hosting/silo.ts'
 import type { Partition } from '../placement/partition.ts'
@@ -24,8 +23,7 @@ export class Deliveries {
     this.relay = new Relay(silo)
     this.outbox = new Outbox(silo)
     this.tells = new DeliveryLoop(silo, 'mail', (kv) => tellLetter(silo, kv))
-    const ports = keeps(silo.world, 'timer-window') ? [] : silo.kind.ports
-    this.#window = new TimerWindow(ports, silo.world.clock, () => timers.resumeWaiting())
+    this.#window = new TimerWindow(silo.kind.ports, silo.world.clock, () => timers.resumeWaiting())
     const timers = new DeliveryLoop(silo, 'due', (kv) => timerLetter(silo, kv), this.#window)
     this.#effects = new DeliveryLoop(silo, 'outbox', (kv) => this.outbox.letterOf(kv), this.#window)
     this.#loops = [this.tells, timers, this.#effects]

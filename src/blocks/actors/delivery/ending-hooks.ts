@@ -54,7 +54,7 @@ export class EndingHooks {
       return undefined
     const order = orderOfDirectEnding(notice, ++this.#mailed)
     const key = kind.keys.of('mail', this.#silo.partitionOf(tell.record.id), order)
-    const value = Buffer.from(messageJson('input', tell.record, kind.dialect))
+    const value = Buffer.from(messageJson('input', tell.record))
     if (value.length > limits.valueBytesMax) return undefined
     return { compare: [isAbsent(kind.keys.homes)], then: [{ op: 'put', key, value }] }
   }

@@ -1,4 +1,5 @@
 // Tells and due timers become requests to their actor. Its commit deletes their key.
+import { detached } from '../../../core/base/async-context.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
 import type { Notice } from '../../../core/block/owned-work.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
@@ -10,28 +11,17 @@ import type { Silo } from '../hosting/silo.ts'
 import { type BuiltInMethod, type Firing, timerFailed } from '../methods/built-in-methods.ts'
 import { isCancellation } from '../methods/method-errors.ts'
 import type { Delivery, Letter } from './delivery-queue.ts'
-import { discardTell, suspendKeeping } from './discarded-tells.ts'
 
 export function tellLetter(silo: Silo, kv: KeyValue): Letter | undefined {
-  const { kind } = silo
   const record = objectFromBytes<MailRecord>(kv.value) ?? {}
   const { id, method, input, from = '', isTimer = false } = record
   if (typeof id !== 'string' || typeof method !== 'string') return undefined
   const notice = method === builtIn.ended ? (input as Notice) : undefined
   const deliver = (delivery: Delivery): void => {
     const consume = (): Request => failureRequest(silo, letter, delivery, () => {})
-    const afterFailure: Request['afterFailure'] = (error, isStopped) => {
-      // Nothing else would tell the owner, so an ending is retried even after a cancellation.
-      if (notice !== undefined) return undefined
-      if (isCancellation(error)) return consume()
-      const isRetried = isTimer || (record.isRetried === true && !kind.hasPolicy)
-      if (isStopped || isRetried || (!kind.hasPlainTells && kind.retry.keeps(error))) return undefined
-      const failed = (cause: unknown): void => {
-        suspendKeeping(silo, delivery.partition)
-        delivery.failed(cause)
-      }
-      return failureRequest(silo, letter, { ...delivery, failed }, (turn) => discardTell(turn, letter, error))
-    }
+    // Nothing else would tell the owner, so an ending is retried even after a cancellation.
+    const afterFailure = (error: unknown): Request | undefined =>
+      notice === undefined && isCancellation(error) ? consume() : undefined
     const request = requestOf(silo, kv.key, record as MailRecord, delivery, afterFailure, consume)
     silo.dispatcher.deliver(request, delivery.partition)
   }
@@ -101,7 +91,6 @@ function requestOf(
     method,
     input,
     key,
-    keepsKey: true,
     asRepeat,
     waits: isTimer === true ? delivery.waits : undefined,
     isRepeat: false,
@@ -109,16 +98,15 @@ function requestOf(
     hops,
     afterFailure,
     serial: () => mailKey,
-    around(work, context) {
+    around(work) {
       hasStarted = true
-      return context(method === builtIn.recordFailure ? work : () => traceInChain(span, work))
+      return detached(method === builtIn.recordFailure ? work : () => traceInChain(span, work))
     },
     succeed: delivery.done,
     fail: delivery.failed,
     refuse(error) {
       // A busy host says nothing about the message, so it costs no attempt.
-      const isFree = isAlthingError(error, 'overloaded') || (silo.kind.hasPlainTells && isTimer !== true)
-      if (hasStarted || !isFree) return delivery.failed(error)
+      if (hasStarted || !isAlthingError(error, 'overloaded')) return delivery.failed(error)
       void silo.report('could not deliver a message to an actor; retrying', error)
       delivery.later()
     },

@@ -8,18 +8,12 @@ import type { KeyValue } from '../../../core/contracts/store.ts'
 import { parseTraceparent } from '../../../core/contracts/trace-context.ts'
 import { traceOperation } from '../../../core/contracts/tracing.ts'
 import { finalIfRefused } from '../../../core/retries/retry-errors.ts'
-import {
-  type EffectRecord,
-  type MailRecord,
-  orderOf,
-  type OwnerRecord,
-  partitionOf,
-  targetOf,
-} from '../actor-keys.ts'
+import { type EffectRecord, type MailRecord, orderOf, type OwnerRecord, partitionOf } from '../actor-keys.ts'
 import { type Layout, readLayout } from '../actor-listing.ts'
 import type { ActorMessageSettings, ActorTopic } from '../effect-types.ts'
 import { kvsOf } from '../homes/locator.ts'
 import type { Silo } from '../hosting/silo.ts'
+import { upgradeEffect } from '../migrations/effect-records.ts'
 import type { Partition } from '../placement/partition.ts'
 import type { Delivery, Letter } from './delivery-queue.ts'
 import { deliverStart } from './starts.ts'
@@ -39,9 +33,8 @@ export class Outbox {
   }
 
   letterOf(kv: KeyValue): Letter | undefined {
-    const record = objectFromBytes<EffectRecord>(kv.value) ?? {}
-    const { id, type, input } = record
-    const target: unknown = targetOf(record as EffectRecord)
+    const record = upgradeEffect(objectFromBytes<EffectRecord>(kv.value) ?? {})
+    const { id, type, target, input } = record
     if (typeof id !== 'string' || typeof type !== 'string' || typeof target !== 'string') return undefined
     const flow = `${id}\t${type}\t${target}`
     const deliver = (delivery: Delivery): void => {

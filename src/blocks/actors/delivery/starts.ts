@@ -1,5 +1,4 @@
 // Delivers the effects that start a job or workflow. The host does that, or whoever wants to stop the work sooner.
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { deleteKey, isAbsent, isPresent, putJson, recordIn } from '../../../core/block/key-operations.ts'
 import { ownedBy, type Ownership, workPorts } from '../../../core/block/owned-work.ts'
@@ -8,13 +7,14 @@ import { keysIn } from '../../../core/block/range-pages.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { keepingAlive, pollUntil } from '../../../core/contracts/waiting.ts'
-import { type EffectRecord, orderOf, targetOf, ActorKeys, actorsPrefix } from '../actor-keys.ts'
+import { type EffectRecord, orderOf, ActorKeys, actorsPrefix } from '../actor-keys.ts'
 import type { ActorKind } from '../actor-kind.ts'
 import { findLayout, type Layout, withLayout } from '../actor-listing.ts'
 import type { View } from '../directory.ts'
 import type { ActorJobSettings, ActorQueue, ActorWorkflow } from '../effect-types.ts'
 import { homeOf, mainHome } from '../homes/home-map.ts'
 import type { HomeAccess, Locator } from '../homes/locator.ts'
+import { upgradeEffect } from '../migrations/effect-records.ts'
 import { ifError } from '../../../core/contracts/errors.ts'
 import { storedNames } from '../../../core/messages/stored-names.ts'
 
@@ -35,7 +35,7 @@ export async function deliverStart(
   view?: View,
 ): Promise<void> {
   const { input, onEnd, atMs } = record
-  const [type, name] = [record.type === 'job' ? 'job' : 'workflow', targetOf(record)] as const
+  const [type, name] = [record.type === 'job' ? 'job' : 'workflow', record.target] as const
   const [handle, port] = [kind.target(type, name), kind.portOf(type, name)]
   const ownership: Ownership = {
     startedBy: { kind: 'actor', name: kind.name, id: record.id },
@@ -75,12 +75,11 @@ export async function deliverPendingStarts(
     for (const home of only === undefined ? new Set(homes?.of ?? [mainHome]) : [homeOf(homes, only)])
       for await (const kv of keysIn(await locator.open(home), range, call)) {
         everyMs = Math.min(hostWait.everyMsMax, everyMs + hostWait.msPerEffect)
-        const [record, start] = [recordIn<EffectRecord>(kv), orderOf(kv.key)]
+        const [record, start] = [upgradeEffect(recordIn<EffectRecord>(kv)), orderOf(kv.key)]
         const partition = Number.parseInt(kv.key.slice(root.length), 10)
         const { id = start }: ActorJobSettings = record.settings ?? {}
         if (homeOf(homes, partition) !== home || !isWanted(record, id)) continue
         if (urgency === 'wait') {
-          if (record.onEnd === undefined && keeps(parts.world, 'start-wait')) return
           const { signal, timeoutMs = hostWait.timeoutMs } = call
           const isGone = async () =>
             !(await locator.txn(partition, { compare: [isPresent(kv.key)] }, call)).succeeded
@@ -109,7 +108,7 @@ export async function deliverStoredStarts(
     portOf: () => work.handle && workPorts.get(work.handle),
   }
   const isWanted = (effect: EffectRecord, id: string): boolean =>
-    id === work.id && effect.type === work.kind && targetOf(effect) === work.name
+    id === work.id && effect.type === work.kind && effect.target === work.name
   for (const name of names) {
     const parts = { ...access, kind: { name, keys: new ActorKeys(name), ...handles } }
     await deliverPendingStarts(parts, isWanted, call, { urgency: 'deliver' }).catch(

@@ -2,17 +2,12 @@ import { expect, test } from 'vitest'
 import { isPresent } from '../../../core/block/key-operations.ts'
 import { type Notice, workPorts } from '../../../core/block/owned-work.ts'
 import { type App, overriding, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
-import { withCompatibility } from '../../../core/contracts/compatibility.ts'
 import type { Operation, Store } from '../../../core/contracts/store.ts'
 import { QueueService } from '../../queues/queue-service.ts'
 import { TransactionService } from '../../transactions/transaction-service.ts'
 import { ActorService } from '../actor-service.ts'
 import { idsOf } from '../actors.test-support.ts'
 import { TimerWindow } from './timer-window.ts'
-
-function under(compatibility: '0.6' | '0.7', app: App): App {
-  return { ...app, world: withCompatibility(app.world, { compatibility }) }
-}
 
 /** Agents whose timer starts a turn. Their host is new, so they are asleep. `delay` holds up each start. */
 async function sleepingAgents(plain: App, dueInMs: readonly number[], delay?: () => Promise<void>) {
@@ -98,7 +93,7 @@ test('timers that a host has read ahead still follow their changes', () =>
 test('due timers only trickle while their starts are behind', () =>
   simulate(async (app) => {
     const { seen } = await sleepingAgents(
-      under('0.7', app),
+      app,
       idsOf(700).map(() => 0),
       () => sleep(app.world, 900),
     )
@@ -109,20 +104,9 @@ test('due timers only trickle while their starts are behind', () =>
     expect(seen.ended).toHaveLength(700)
   }))
 
-test("under '0.6', timers fire on time although their starts are behind", () =>
-  simulate(async (app) => {
-    const { seen } = await sleepingAgents(
-      under('0.6', app),
-      idsOf(700).map(() => 0),
-      () => sleep(app.world, 900),
-    )
-    await sleep(app.world, 1_200)
-    expect(seen.lateMs.size).toBe(700)
-  }))
-
 test('timers whose methods wait leave room for the others', () =>
   simulate(async (app) => {
-    const { agents, seen } = await sleepingAgents(under('0.7', app), [])
+    const { agents, seen } = await sleepingAgents(app, [])
     const dueMs = Math.ceil(app.world.clock.wallMs()) + 5_100
     await Promise.all(idsOf(700).map((id) => agents.call(id, 'rest', { dueMs, method: 'wait' })))
     await sleep(app.world, dueMs + 300 - app.world.clock.wallMs())
@@ -135,7 +119,7 @@ test.each(['another method', 'a slow wake'])('timers that wait for %s leave room
     const [ids, dueMs] = [idsOf(1_200), Math.ceil(clock.wallMs()) + 20_000]
     const slow = () => sleep(app.world, 40_000)
     const seen = { isWakeSlow: false, lateMs: [] as number[] }
-    const agents = new ActorService(under('0.7', app)).open('agents', {
+    const agents = new ActorService(app).open('agents', {
       state: {},
       partitions: 8,
       targets: [new TransactionService(app).open('turn')],

@@ -1,15 +1,15 @@
 // What must hold before the first partition moves to a home.
 import { byteStringFromText, prefixRange } from '../../../core/base/bytes.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
-import { isAbsent, putJson, readKeys } from '../../../core/block/key-operations.ts'
+import { isAbsent, putJson, readKeys, writtenAt } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { hasKeys, readWholeRange } from '../../../core/block/range-pages.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { type KeyValue, limitsOf, type Store } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
+import type { OwnerRecord } from '../actor-keys.ts'
 import type { Layout } from '../actor-listing.ts'
-import { viewOf } from '../directory.ts'
-import { assertUpgraded, lockOutOldHosts } from '../legacy/lock-out.ts'
+import { tokenOf, viewOf } from '../directory.ts'
 import { type HomesRecord, type IdentityRecord, mainHome, type ReachRecord } from './home-map.ts'
 import { assertIdentity, connectHome, kvsOf, Locator } from './locator.ts'
 import { briefly } from './mover-link.ts'
@@ -88,7 +88,6 @@ async function begin(mover: Mover, { partitions }: Layout): Promise<HomesRecord>
       'conflict',
       'actors in a sharded store cannot have homes; migrate them to a store without shards first',
     )
-  assertUpgraded(viewOf(keys, 0, await readUnder(mover, keys.hosts)).hosts)
   const of = Array.from({ length: partitions }, () => mainHome)
   const puts = [keys.stamp, ...of.map((_, partition) => keys.fence(partition))].map((key) => putJson(key, 0))
   while (puts.length > 0) {
@@ -109,7 +108,6 @@ async function untilHostsReach(
   for (let delayMs = 20; ; delayMs = Math.min(500, 2 * delayMs)) {
     const live = await readUnder(mover, keys.live)
     const { hosts } = viewOf(keys, homes.of.length, live)
-    assertUpgraded(hosts)
     const figures = await readUnder(mover, keys.figures)
     const reports = new Map(figures.map(({ key, value }) => [key, objectFromBytes<ReachRecord>(value)]))
     const missing = hosts
@@ -119,7 +117,7 @@ async function untilHostsReach(
       .filter(({ state }) => state !== true)
     const first = missing.find(({ state }) => typeof state === 'string') ?? missing[0]
     if (first === undefined) {
-      if (await lockOutOldHosts(mover, homes, live)) return
+      if (await makeOwnersPermanent(mover, homes, live)) return
       continue
     }
     const { host, home, state } = first
@@ -130,6 +128,32 @@ async function untilHostsReach(
     onWait(`waiting for the host '${host.program}'`)
     await pause(world, delayMs, signal, true)
   }
+}
+
+/** Takes the owner keys off their leases, and keeps their tokens. True if they all were permanent already. */
+async function makeOwnersPermanent(
+  mover: Mover,
+  { of }: HomesRecord,
+  live: readonly KeyValue[],
+): Promise<boolean> {
+  const found = new Map(live.map((kv) => [kv.key, kv]))
+  const open = of
+    .map((_, partition) => mover.keys.owner(partition))
+    .filter((key) => found.get(key)?.lease !== 0)
+  const recordOf = (kv: KeyValue | undefined) => ({
+    ...(kv && objectFromBytes<OwnerRecord>(kv.value)),
+    token: kv && tokenOf(kv),
+  })
+  for (let at = 0; at < open.length; at += batchSize) {
+    const some = open.slice(at, at + batchSize)
+    await briefly(mover, () =>
+      mover.parts.store.txn({
+        compare: some.map((key) => writtenAt(key, found.get(key)?.modRevision ?? 0)),
+        then: some.map((key) => putJson(key, recordOf(found.get(key)))),
+      }),
+    )
+  }
+  return open.length === 0
 }
 
 async function readUnder(mover: Mover, prefix: string): Promise<readonly KeyValue[]> {

@@ -23,7 +23,7 @@ export interface HomesRecord {
   readonly used?: readonly string[]
   /** The home of each partition. */
   readonly of: readonly string[]
-  /** Every host fences its writes in the homes, and hosts of 0.1 and 0.2 are locked out. */
+  /** Every host fences its writes in the homes, and every owner key is permanent. */
   readonly isReady: boolean
   /** It has taken effect once `of` shows its target. */
   readonly move?: Move | undefined

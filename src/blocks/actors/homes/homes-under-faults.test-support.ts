@@ -53,7 +53,8 @@ function openLedgers(app: HomedApp, partitions: number) {
       state,
       partitions: type === 'left' ? partitions : 4,
       keepKeysFor: '1h',
-      retry: { backoff: 50, attempts: 100 },
+      backoff: 50,
+      attempts: 100,
       methods: {
         async change(self: Self, { number, waitMs, to }: Change) {
           if (waitMs > 0) await sleep(app.world, waitMs)
@@ -243,7 +244,7 @@ class Run {
       const key = random.chance(0.3) ? `key${change.number}` : undefined
       for (let left = key === undefined ? 1 : 2; left > 0; left--) {
         const length = await ledgers[type]
-          .call(id, 'change', change, { key, timeoutMs: random.pick([1_000, 8_000]) })
+          .call(id, 'change', change, { key, timeout: random.pick([1_000, 8_000]) })
           .catch((error: unknown) => {
             if (isAlthingError(error) && error.outcome === 'none' && key === undefined)
               this.#refused.add(change.number)

@@ -77,7 +77,7 @@ test('state, collections, timers, keys and dead letters follow their partitions,
     const app = connect(plain)
     const { counters, inside, script, host } = await hostScripted(app, {
       keepKeysFor: '1h',
-      retry: { attempts: 1, onThrow: true },
+      attempts: 1,
     })
     const all = [inA, inB, 'ü/名']
     let isBroken = true
@@ -157,11 +157,11 @@ test('while a home is down, only its own actors wait', async () => {
     const notes = idsOf(20)
     for (const [index, note] of notes.entries()) {
       for (const to of [inB, alsoInA])
-        await counters.call(inA, 'pass', { to, notes: [note] }, { timeoutMs: 500 })
+        await counters.call(inA, 'pass', { to, notes: [note] }, { timeout: 500 })
       expect(
-        await failureOf(counters.call(ids[6] as string, 'get', undefined, { timeoutMs: 4_000 })),
+        await failureOf(counters.call(ids[6] as string, 'get', undefined, { timeout: 4_000 })),
       ).toMatchObject({ code: 'timeout' })
-      expect(await counters.call(alsoInA, 'notes', undefined, { timeoutMs: 500 })).toHaveLength(index + 1)
+      expect(await counters.call(alsoInA, 'notes', undefined, { timeout: 500 })).toHaveLength(index + 1)
     }
     expect(await stuck).toMatchObject({ code: 'timeout', outcome: 'unknown' })
     servers[1]?.start()
@@ -180,7 +180,7 @@ test('a keyed call counts once, though its write has waited for longer than a re
         : send(),
     )
     const counters = openCounters(connect(plain, stick), { keepKeysFor: '1h' })
-    const add = (id: string, key: string) => counters.call(id, 'add', 1, { key, timeoutMs: 60_000 })
+    const add = (id: string, key: string) => counters.call(id, 'add', 1, { key, timeout: 60_000 })
     await counters.setHomes(['a', 'b'])
     await counters.host()
     await failureOf(add(inB, 'once'))

@@ -54,7 +54,7 @@ function bind(network: Network, address: string): Binding {
   const peerKeys = new Map<string, PeerKey>()
   const accept = (connection: Connection): void => {
     const keyId = connection.identity?.peerKeyId
-    // Callers of 0.1 and 0.2 show no key, and reach the host that started last.
+    // Callers on Bun and Deno show no key, and reach the host that started last.
     const host = [...acceptors].findLast((each) => keyId === undefined || each.keyId() === keyId)
     if (host !== undefined) return host.accept(connection)
     connection.handle({ frame: () => {}, closed: () => {} })

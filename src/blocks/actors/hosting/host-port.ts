@@ -1,5 +1,4 @@
-import type { ValueDialect } from '../../../core/contracts/values.ts'
-import type { AsyncContext } from '../../../core/base/async-context.ts'
+import { detached } from '../../../core/base/async-context.ts'
 import { byteStringFromBytes } from '../../../core/base/bytes.ts'
 import { parseTraceparent } from '../../../core/contracts/trace-context.ts'
 import { beginOperation, type Operation } from '../../../core/contracts/tracing.ts'
@@ -19,11 +18,8 @@ import {
   type WireRequest,
 } from '../wire.ts'
 import type { Silo } from './silo.ts'
-import type { Setting } from '../../../core/contracts/call-options.ts'
 
 interface Guest {
-  readonly dialect: ValueDialect
-  readonly setting: Setting
   readonly connection: Connection
   readonly readHello: ReadHello
   readonly kind: string
@@ -56,8 +52,6 @@ export class HostPort {
     const { world, kind } = this.#silo
     const readHello = receive(world, connection, this.#record)
     const guest: Guest = {
-      dialect: kind.dialect,
-      setting: world,
       connection,
       readHello,
       kind: kind.name,
@@ -158,7 +152,6 @@ class RemoteRequest implements Request {
   readonly method: string
   readonly input: unknown
   readonly key: string | undefined
-  readonly keepsKey: boolean | undefined
   readonly isRepeat: boolean
   readonly operation: Operation | undefined
   readonly #guest: Guest
@@ -174,8 +167,6 @@ class RemoteRequest implements Request {
     this.method = wire[4]
     this.key = wire[5] === 0 ? undefined : wire[5]
     this.isRepeat = (wire[6] & requestFlags.isRepeat) !== 0
-    if ((wire[6] & (requestFlags.keepsKey | requestFlags.dropsKey)) !== 0)
-      this.keepsKey = (wire[6] & requestFlags.keepsKey) !== 0
     this.#deadlineMs = nowMs + wire[7]
     this.input = wire[9]
     if (typeof wire[8] !== 'string') return
@@ -201,14 +192,14 @@ class RemoteRequest implements Request {
     return `${this.#guest.name}.${this.#number}`
   }
 
-  around(work: () => unknown, context: AsyncContext): unknown {
+  around(work: () => unknown): unknown {
     const { operation } = this
-    return context(operation === undefined ? work : () => operation.run(work))
+    return detached(operation === undefined ? work : () => operation.run(work))
   }
 
   succeed(result: unknown, json: string | undefined): void {
     try {
-      this.#reply(answers.succeeded, json ?? messageJson('the result', result, this.#guest.dialect))
+      this.#reply(answers.succeeded, json ?? messageJson('the result', result))
     } catch (error) {
       this.fail(error)
     }
@@ -216,12 +207,12 @@ class RemoteRequest implements Request {
 
   fail(error: unknown): void {
     this.operation?.end('failed', error)
-    this.#reply(answers.failed, errorJson(this.#guest.setting, error))
+    this.#reply(answers.failed, errorJson(error))
   }
 
   refuse(error: unknown): void {
     this.operation?.end('failed', error)
-    this.#reply(answers.refused, errorJson(this.#guest.setting, error))
+    this.#reply(answers.refused, errorJson(error))
   }
 
   again(mayBeStored: boolean): void {

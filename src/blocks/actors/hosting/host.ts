@@ -1,12 +1,12 @@
 import { outlastingTtlMs } from '../../../core/block/outages.ts'
-import { anySignal } from '../../../core/base/any-signal.ts'
+import { anySignal, withAnySignal } from '../../../core/base/any-signal.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import { putJson } from '../../../core/block/key-operations.ts'
 import { checkedName, leaseTtlMs, randomId } from '../../../core/block/names.ts'
+import { untilOlderProcessesLeave } from '../../../core/block/older-processes.ts'
 import type { ShutdownBudget } from '../../../core/block/shutdown-budget.ts'
 import { formatAddress, isLoopback, parseAddress } from '../../../core/contracts/address.ts'
 import { isPermanent, loopFailed } from '../../../core/contracts/background-failure.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
@@ -28,7 +28,6 @@ import type { ActorHost, ActorHostOptions } from '../actor-types.ts'
 import type { Caller, LocalHost } from '../calling/caller.ts'
 import { addressOptions, hostKey } from '../handshake.ts'
 import { Locator } from '../homes/locator.ts'
-import { needsLegacyListener } from '../legacy/older-peers.ts'
 import { isRefusal } from '../storage/home-link.ts'
 import { type HostListener, listenAsHost } from './host-listener.ts'
 import { HostPort } from './host-port.ts'
@@ -75,7 +74,7 @@ export class Host implements ActorHost, LocalHost {
   #cutoffTimer: Timer | undefined
   #keyId: string | undefined
   #listener: HostListener | undefined
-  #legacyListener: Listener | undefined
+  #loopbackListener: Listener | undefined
   #isSealed = true
   #term: Term | undefined
   #viewError: unknown
@@ -159,9 +158,7 @@ export class Host implements ActorHost, LocalHost {
     await this.close()
   }
 
-  #closeWithin(wantedMs: number): Promise<void> {
-    const { world, kind } = this.#parts
-    const ms = !kind.hasTimeout && keeps(world, 'actor-stop') ? this.#settings.ttlMs : wantedMs
+  #closeWithin(ms: number): Promise<void> {
     this.#cutoffTimer?.cancel()
     if (ms !== Infinity && !this.#cutoff.signal.aborted)
       this.#cutoffTimer = this.#parts.world.timers.after(ms, () => this.#cutoff.abort())
@@ -193,6 +190,9 @@ export class Host implements ActorHost, LocalHost {
     }
     // A slow home delays only the result, and not the actors of the other homes.
     await untilChecked(checks, homeCheckMs)
+    await withAnySignal([signal, this.#caller.ending], (ended) => this.#awaitOlderHosts(ended)).finally(
+      throwIfEnded,
+    )
     await this.#join()
     this.#serving = this.#serve()
     await until(() => this.silo?.isListed === true && !this.silo.rebalancer.hasClaims)
@@ -218,7 +218,7 @@ export class Host implements ActorHost, LocalHost {
         keyId: () => this.#keyId,
         accept: (connection) => this.#accept(connection),
       })
-    const isLocal = keeps(world, 'peer-address') || (advertise !== undefined && isLoopback(advertise))
+    const isLocal = advertise !== undefined && isLoopback(advertise)
     const hosts = isLocal ? [] : store.serverHosts
     const listen = given ?? (await defaultPeerAddress(world, hosts, addressOptions))
     this.#listener = await open(listen)
@@ -226,14 +226,21 @@ export class Host implements ActorHost, LocalHost {
     const { host, port } = advertise === undefined ? bound : parseAddress(advertise)
     this.address = formatAddress(host, port === 0 ? bound.port : port)
     this.#isSealed = ![listen, this.address].every(isLoopback)
-    if ((given ?? advertise) === undefined && needsLegacyListener(network, host))
-      this.#legacyListener = await open(loopbackAddress)
+    // Callers without peer keys check this process's certificate against the address that they dial.
+    const isCertifiedOnLoopbackOnly =
+      network.hasCertificateFor?.('127.0.0.1') === true && !network.hasCertificateFor(host)
+    if ((given ?? advertise) === undefined && isCertifiedOnLoopbackOnly)
+      this.#loopbackListener = await open(loopbackAddress)
   }
 
   #accept(connection: Connection): void {
     if (this.#term !== undefined) return this.#term.port.accept(connection)
     connection.handle({ frame: () => {}, closed: () => {} })
     connection.close()
+  }
+
+  #awaitOlderHosts(signal: AbortSignal): Promise<void> {
+    return untilOlderProcessesLeave(this.#parts, this.#parts.kind.keys.hosts, signal)
   }
 
   async #join(): Promise<void> {
@@ -245,7 +252,7 @@ export class Host implements ActorHost, LocalHost {
     const { listen = loopbackAddress, advertise } = this.#settings
     const isEphemeral = advertise === undefined && parseAddress(listen).port === 0
     const record: HostRecord = {
-      address: this.#legacyListener?.address ?? this.address,
+      address: this.#loopbackListener?.address ?? this.address,
       tlsAddress: world.network.supportsPeerKeys === true ? this.address : undefined,
       program,
       althing: version,
@@ -289,6 +296,7 @@ export class Host implements ActorHost, LocalHost {
         if (isPermanent(viewError)) throw viewError
         this.#caller.follow()
         if (this.#caller.view === undefined) continue
+        await this.#awaitOlderHosts(signal)
         await this.#join()
         isFailureLogged = false
       } catch (error) {
@@ -325,7 +333,7 @@ export class Host implements ActorHost, LocalHost {
     this.#cutoff.abort()
     await this.#endTerm()
     await this.#listener?.close()
-    await this.#legacyListener?.close()
+    await this.#loopbackListener?.close()
     if (this.#caller.local === this) this.#caller.local = undefined
     this.#onClosed()
   }
@@ -340,20 +348,12 @@ export function settingsOf(options: ActorHostOptions): Settings {
     'ttl',
     'idle',
     'maxAwake',
-    'awakeMax',
     'linger',
     'deliveryLinger',
     'replace',
     'signal',
   ])
-  const {
-    listen,
-    advertise,
-    instance,
-    ttl = '5s',
-    idle = '1m',
-    awakeMax = options.maxAwake ?? 100_000,
-  } = options
+  const { listen, advertise, instance, ttl = '5s', idle = '1m' } = options
   const linger = options.linger ?? undefined
   const lingerMs = linger === undefined ? undefined : durationArgument('linger', linger)
   if ((lingerMs ?? 0) > 1_000) throw invalidArgument('linger', options.linger, 'at most 1s')
@@ -380,6 +380,6 @@ export function settingsOf(options: ActorHostOptions): Settings {
     idleMs: durationArgument('idle', idle, 10),
     lingerMs,
     deliveryLingerMs,
-    awakeMax: wholeNumber(options.awakeMax === undefined ? 'maxAwake' : 'awakeMax', awakeMax, 1, 10_000_000),
+    maxAwake: wholeNumber('maxAwake', options.maxAwake ?? 100_000, 1, 10_000_000),
   }
 }

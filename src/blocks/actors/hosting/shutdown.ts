@@ -1,9 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { anySignal } from '../../../core/base/any-signal.ts'
-import { detached } from '../../../core/base/async-context.ts'
 import { type Attempt, quickMs } from '../activation/attempts.ts'
 import type { Request } from '../actor-parts.ts'
-import { hasLegacyHost } from '../legacy/older-peers.ts'
 import { briefMs } from '../placement/handover.ts'
 import type { Silo } from './silo.ts'
 
@@ -29,8 +27,7 @@ export class Shutdown {
     const silo = this.#silo
     const { attempts, partitions, nowMs: startMs } = silo
     const isDone = (): boolean => {
-      const others = silo.view.hosts.filter(({ id, isLeaving }) => id !== silo.id && isLeaving !== true)
-      const hasHeir = others.length > 0 && !hasLegacyHost(silo.view)
+      const hasHeir = silo.view.hosts.some(({ id, isLeaving }) => id !== silo.id && isLeaving !== true)
       this.#advance(hasHeir)
       if (hasHeir && attempts.running.size > 0 && silo.nowMs - startMs >= briefMs)
         void silo.rebalancer.release(partitions.all, announce)
@@ -57,9 +54,7 @@ export class Shutdown {
 
   admits(request: Request): boolean {
     if (this.#phase === 'open') return true
-    return (
-      request.isAwaitedHere === true && request.around(() => this.#inMethod.getStore(), detached) === true
-    )
+    return request.isAwaitedHere === true && request.around(() => this.#inMethod.getStore()) === true
   }
 
   close(): void {

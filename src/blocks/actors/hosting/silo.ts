@@ -19,7 +19,6 @@ import type { ActorParts } from '../actor-parts.ts'
 import { Deliveries } from '../delivery/deliveries.ts'
 import { EndingHooks } from '../delivery/ending-hooks.ts'
 import type { View } from '../directory.ts'
-import { hasLegacyHost } from '../legacy/older-peers.ts'
 import { Monitors } from '../placement/monitors.ts'
 import { OwnedPartitions } from '../placement/owned-partitions.ts'
 import { Rebalancer } from '../placement/rebalancer.ts'
@@ -31,7 +30,7 @@ import { startUpkeep } from './upkeep.ts'
 
 export interface SiloSettings {
   readonly idleMs: number
-  readonly awakeMax: number
+  readonly maxAwake: number
   readonly lingerMs: number | undefined
   readonly deliveryLingerMs: number
   readonly instance?: string | undefined
@@ -103,8 +102,6 @@ export class Silo {
     const isOusted = this.partitions.all.some(({ index, token }) => view.owners[index]?.token !== token)
     if (isOusted || (wasListed && !this.isListed))
       return this.end('its lease expired, or its keys were deleted from the store')
-    if (hasLegacyHost(view) && [...this.attempts.running].some(({ actor }) => actor.isStraggler))
-      return this.end('a host of an older Althing release joined during a handover')
     this.#monitors.viewChanged(view)
     this.homes.viewChanged(view)
     this.partitions.viewChanged(view)

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import { exactJson } from '../../../core/base/exact-json.ts'
 import { jsonBytes } from '../../../core/base/json-bytes.ts'
 import type { Notice } from '../../../core/block/owned-work.ts'
+import { valueDialects } from '../../../core/contracts/values.ts'
 import { isThenable } from '../activation/activation.ts'
 import type { MailRecord } from '../actor-keys.ts'
 import { builtIn, type Request } from '../actor-parts.ts'
@@ -41,6 +42,7 @@ export function builtInMethod({ method, mailKey }: Request): BuiltInMethod | und
     if (erases) await eraseWork(Turn.draft(turn))
     if (erases) await eraseResults(Turn.draft(turn))
     turn.destroy()
+    // Callers of the previous release check this.
     return erases
   }
 }
@@ -67,7 +69,7 @@ async function fireTimer(turn: Turn, firing: Firing): Promise<unknown> {
   timers.replace(timer.name, nextRepeat(timer, nowMs))
   const method = draft.silo.kind.methods.get(timer.method)
   if (method === undefined) throw missingMethod(timer.method)
-  const result: unknown = method(turn, copyOf('input', timer.input, 'dated+types'))
+  const result: unknown = method(turn, copyOf('input', timer.input))
   if (isThenable(result) && firing.waits !== undefined) draft.silo.world.timers.immediate(firing.waits)
   return await result
 }
@@ -99,7 +101,7 @@ export async function timerFailed(turn: Turn, timer: ActorTimer, error: unknown)
       : createHash('sha256').update(`${actor.id}\t${name}`).digest('hex').slice(0, 32)
   const record = jsonBytes(
     { id: actor.id, method, input, from: order, isTimer: true } satisfies MailRecord,
-    'dated',
+    valueDialects.internal,
   )
   const failure = {
     actor: actor.id,

@@ -3,7 +3,7 @@ import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { jsonBytes } from '../../../core/base/json-bytes.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { KeyValue, RangeRequest, StoreLimits } from '../../../core/contracts/store.ts'
-import { itemJson } from '../../../core/contracts/values.ts'
+import { itemJson, valueDialects } from '../../../core/contracts/values.ts'
 import type { Activation } from '../activation/activation.ts'
 import type { Silo } from '../hosting/silo.ts'
 import type { Write } from '../storage/write.ts'
@@ -77,7 +77,7 @@ export class Draft {
       throw refusal('invalid-argument', `${what} is undefined; use a JSON value, such as null`, {
         field: what,
       })
-    return checkedValue(what, itemJson(what, value, this.silo.kind.dialect), limits)
+    return checkedValue(what, itemJson(what, value, valueDialects.internal), limits)
   }
 
   /** Also makes sure that listings find the actor. */

@@ -49,19 +49,16 @@ test.each([1, 3, 4])('a large item is added once if its host dies after write %i
   }),
 )
 
-test.each(['0.4', '0.7'] as const)(
-  'an actor keeps the bigints and bytes of a result with %s',
-  (compatibility) =>
-    simulate(async (app) => {
-      const { inside } = await hostScripted({ ...app, world: { ...app.world, compatibility } })
-      const result = parseExactJson('{"count":5\t,"bytes":{"type":"Buffer" \t,"data":[1,2]}}')
-      await inside('a', (self) => {
-        self.list('log').push(result)
-        self.map('last').set('turn', result)
-        self.set('count', 5n as never)
-      })
-      const kept = { count: 5n, bytes: Buffer.of(1, 2) }
-      const read = async (self: Counter) => [await self.list('log').at(0), await self.map('last').get('turn')]
-      expect(await inside('a', read)).toEqual([kept, kept])
-    }),
-)
+test('an actor keeps the bigints and bytes of a result', () =>
+  simulate(async (app) => {
+    const { inside } = await hostScripted(app)
+    const result = parseExactJson('{"count":5\t,"bytes":{"type":"Buffer" \t,"data":[1,2]}}')
+    await inside('a', (self) => {
+      self.list('log').push(result)
+      self.map('last').set('turn', result)
+      self.set('count', 5n as never)
+    })
+    const kept = { count: 5n, bytes: Buffer.of(1, 2) }
+    const read = async (self: Counter) => [await self.list('log').at(0), await self.map('last').get('turn')]
+    expect(await inside('a', read)).toEqual([kept, kept])
+  }))

@@ -1,5 +1,5 @@
 // A list's item that exceeds one value is stored in parts, before its call commits. The item's own key then holds a
-// reference, which is no JSON. So a host before 0.7 fails to read it, instead of returning something else.
+// reference, which is no JSON.
 import { textFromBytes } from '../../../core/base/bytes.ts'
 import { sortable } from '../actor-keys.ts'
 import { roomOf, Write } from '../storage/write.ts'

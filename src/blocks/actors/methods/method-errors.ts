@@ -8,6 +8,11 @@ export function missingMethod(method: string): AlthingError {
   )
 }
 
+/** It goes by the text, which must therefore stay the same across releases. */
+export function isMissingMethod(error: unknown): boolean {
+  return isAlthingError(error, 'not-found') && error.message.includes('host has no method')
+}
+
 export function cancellation(id: string, method: string): AlthingError {
   const message = `the method '${shownMethod(method)}' of the actor '${id}' was cancelled`
   return refusal('aborted', message, { isCancelled: true })

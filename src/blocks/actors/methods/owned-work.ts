@@ -14,7 +14,7 @@ interface WorkRecord {
   readonly since: string
   /** The last entry that was checked for expiry. */
   readonly checked?: string | undefined
-  /** When that was, or when the record was made. Absent before 0.7. */
+  /** When that was, or when the record was made. Without it, a check is overdue. */
   readonly checkedMs?: number
 }
 

@@ -49,12 +49,12 @@ export class StoredTimers implements ActorTimers, Pending {
       )
     assertKnownOptions(schedule, ['method', 'input', 'after', 'at', 'every'])
     kind.assertInput(method, input)
-    if (kind.refusesLoss) checkLoss('input', input)
+    checkLoss('input', input)
     const everyMs = every === undefined ? undefined : Math.ceil(durationArgument('every', every, 100))
     const atMs = Math.ceil(Number(at ?? world.clock.wallMs() + durationArgument('after', delay ?? 0)))
     if (!(atMs >= 0 && atMs <= maxDateMs))
       throw invalidArgument('at', at ?? atMs, 'a valid Date, or milliseconds since 1970')
-    this.replace(name, { name, method, input: copyOf('input', input, kind.dialect), atMs, everyMs })
+    this.replace(name, { name, method, input: copyOf('input', input), atMs, everyMs })
   }
 
   cancel(name: string): void {
@@ -64,7 +64,7 @@ export class StoredTimers implements ActorTimers, Pending {
   async list(): Promise<ActorTimer[]> {
     // A copy, because the record may be cached.
     return this.#merged(await this.#draft.record(this.recordKey)).map(
-      (timer) => copyOf('input', timer, 'dated+types') as ActorTimer,
+      (timer) => copyOf('input', timer) as ActorTimer,
     )
   }
 

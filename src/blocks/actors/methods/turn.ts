@@ -1,12 +1,12 @@
 import { byteStringFromText, prefixRange } from '../../../core/base/bytes.ts'
-import { freezeIfPlain, type JsonDialect } from '../../../core/base/exact-json.ts'
+import { freezeIfPlain } from '../../../core/base/exact-json.ts'
 import { LazySignal } from '../../../core/base/lazy-signal.ts'
 import { checkedName } from '../../../core/block/names.ts'
 import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
-import { unchangedJson } from '../../../core/contracts/values.ts'
+import { unchangedJson, valueDialects } from '../../../core/contracts/values.ts'
 import { checkedPriority, currentTraceparent } from '../../../core/messages/message.ts'
 import { startTimeOf } from '../../../core/messages/start-time.ts'
 import type { Activation } from '../activation/activation.ts'
@@ -78,7 +78,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
   static adopt(turn: Turn): void {
     turn.#actor.state = turn.#state
     turn.#draft?.remember()
-    if (turn.#draft !== undefined && turn.#silo.kind.isolatesReaders)
+    if (turn.#draft !== undefined)
       for (const reader of turn.#actor.extras?.readers ?? [])
         Turn.draft(reader.turn as Turn).stayBefore(turn.#draft)
     if (turn.#mode === 'destroyed') turn.#silo.catalog.apply(turn.#actor, 'retire')
@@ -130,13 +130,13 @@ export class Turn implements ActorContext<AnyState, unknown> {
   }
 
   set(part: string, value: unknown): void {
-    const { parts, defaults, watched, version, dialect } = this.#silo.kind
+    const { parts, defaults, watched, version } = this.#silo.kind
     const start = parts.get(part)
     if (start === undefined)
       throw invalidArgument('part', part, `one of the state's fields: ${[...parts.keys()].join(', ')}`)
     const what = `the state field '${part}'`
     const bytes =
-      value === undefined ? undefined : checkedValue(what, fieldJson(part, value, dialect), this.#silo.limits)
+      value === undefined ? undefined : checkedValue(what, fieldJson(part, value), this.#silo.limits)
     const write = this.#change(what)
     write.put(start + byteStringFromText(this.id), bytes)
     if (watched.includes(part)) write.isWatched = true
@@ -159,12 +159,8 @@ export class Turn implements ActorContext<AnyState, unknown> {
     const silo = this.#silo
     checkedName('id', id)
     silo.kind.assertInput(method, input)
-    const json = messageJson(
-      'input',
-      checkLoss<MailRecord>('input', { id, method, input }),
-      silo.kind.dialect,
-    )
-    const extras = { from: this.id, isRetried: silo.kind.retry.isRetried, ...this.#trace() }
+    const json = messageJson('input', checkLoss<MailRecord>('input', { id, method, input }))
+    const extras = { from: this.id, isRetried: true, ...this.#trace() }
     const full = `${json.slice(0, -1)},${JSON.stringify(extras).slice(1)}`
     // A tell that fits only without its sender and trace goes without.
     const value = checkedValue(
@@ -185,8 +181,14 @@ export class Turn implements ActorContext<AnyState, unknown> {
     if (kind.name === name) return this.tell(id, method, input)
     checkedName('id', id)
     kind.assertInput(method, input)
-    const { isRetried } = kind.retry
-    const record: MailRecord = { id, method, input, isRetried, from: `${name}\t${this.id}`, ...this.#trace() }
+    const record: MailRecord = {
+      id,
+      method,
+      input,
+      isRetried: true,
+      from: `${name}\t${this.id}`,
+      ...this.#trace(),
+    }
     this.#addEffect('send', kind.name, record, {})
   }
 
@@ -201,7 +203,6 @@ export class Turn implements ActorContext<AnyState, unknown> {
     if (settings.timeout !== undefined) durationArgument('timeout', settings.timeout, 1)
     checkedPriority(settings.priority)
     const { notBeforeMs } = startTimeOf(settings, this.#silo.world.clock.wallMs(), 'workflow')
-    // An older host refuses `at`, and so starts nothing early.
     const stored = { ...settings, delay: undefined, at: notBeforeMs }
     this.#start('workflow', workflow?.name, input, stored)
   }
@@ -241,16 +242,11 @@ export class Turn implements ActorContext<AnyState, unknown> {
     const { kind, world } = this.#silo
     if (settings.id !== undefined) checkedName('id', settings.id)
     if (settings.key !== undefined) checkedName('key', settings.key)
-    const atMs = settings.delay !== undefined && kind.delaysFromCall ? world.clock.wallMs() : undefined
+    const atMs = settings.delay === undefined ? undefined : world.clock.wallMs()
     if (onEnd === undefined) return void this.#addEffect(type, name, input, settings, { atMs })
     kind.assertMethod(onEnd, 'onEnd')
     kind.ownedPort(type, name)
-    const fields = {
-      atMs,
-      target: `${name} (onEnd needs Althing 0.5)`,
-      onEnd: { target: name, method: onEnd },
-    }
-    const start = this.#addEffect(type, name, input, settings, fields)
+    const start = this.#addEffect(type, name, input, settings, { atMs, onEnd: { method: onEnd } })
     addWork(Turn.draft(this), start, { kind: type, name, id: settings.id ?? start })
   }
 
@@ -264,7 +260,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
   ): string {
     const silo = this.#silo
     if (type !== 'send') silo.kind.target(type, target)
-    if (silo.kind.refusesLoss) checkLoss('input', input)
+    checkLoss('input', input)
     const record: EffectRecord = {
       id: this.id,
       type,
@@ -275,9 +271,9 @@ export class Turn implements ActorContext<AnyState, unknown> {
       ...fields,
     }
     const what = `the message to '${target}'`
-    const hasHeader = silo.kind.checksValues && (type === 'job' || type === 'publish')
+    const hasHeader = type === 'job' || type === 'publish'
     const valueBytesMax = silo.limits.valueBytesMax - (hasHeader ? headerRoom : 0)
-    const value = checkedValue(what, messageJson('input', record, silo.kind.dialect), { valueBytesMax })
+    const value = checkedValue(what, messageJson('input', record), { valueBytesMax })
     const order = silo.nextOrder(this.#actor)
     this.#open(what).put(silo.kind.keys.of('outbox', this.#actor.partition.index, order), value)
     return order
@@ -312,13 +308,11 @@ export class Turn implements ActorContext<AnyState, unknown> {
 }
 
 /** Freezes the value, and returns its text. */
-function fieldJson(part: string, value: unknown, dialect: JsonDialect): string {
+function fieldJson(part: string, value: unknown): string {
   try {
     if (freezeIfPlain(value)) return JSON.stringify(value)
   } catch {
     // The slow path reports a getter that throws, or a text that is too long.
   }
-  // `frozenJson` refuses a new date where dates are not kept. One that was loaded is written back.
-  const written = dialect === 'internal' ? 'dated' : dialect === 'internal+types' ? 'dated+types' : dialect
-  return unchangedJson(part, frozenJson(part, value, dialect), written)
+  return unchangedJson(part, frozenJson(part, value), valueDialects.internal)
 }

@@ -1,7 +1,5 @@
 import type { Activation } from '../activation/activation.ts'
-import { type Attempt, quickMs } from '../activation/attempts.ts'
 import type { Silo } from '../hosting/silo.ts'
-import { hasLegacyHost } from '../legacy/older-peers.ts'
 import { freePartitions } from './owner-keys.ts'
 import type { Partition } from './partition.ts'
 import { keepStragglers } from './stragglers.ts'
@@ -32,22 +30,17 @@ export async function handOver(
 
 /** Closes partitions, and returns those that can move: only their stragglers will write anything more. */
 async function drain(silo: Silo, wanted: readonly Partition[]) {
-  const { running } = silo.attempts
-  const isLegacy = hasLegacyHost(silo.view)
-  const own = (): Attempt[] => [...running].filter(({ actor }) => wanted.includes(actor.partition))
-  const partitionsOf = (attempts: readonly Attempt[]) => attempts.map(({ actor }) => actor.partition)
-  // A host of 0.2 cannot wait for stragglers, so it gets a partition only between its slow methods.
-  const earlier = isLegacy ? own() : []
-  await silo.until(() => !earlier.some((each) => running.has(each)), quickMs)
-  const slow = partitionsOf(earlier.filter((each) => running.has(each)))
-  const closed = wanted.filter((each) => !slow.includes(each))
-  silo.partitions.apply(closed, 'drain')
-  const methods = () => own().filter(({ actor, turn }) => turn !== undefined && !actor.partition.isOpen)
-  await silo.until(() => methods().length === 0, isLegacy ? quickMs : briefMs)
+  silo.partitions.apply(wanted, 'drain')
+  const methods = () =>
+    [...silo.attempts.running].filter(
+      ({ actor: { partition }, turn }) =>
+        turn !== undefined && wanted.includes(partition) && !partition.isOpen,
+    )
+  await silo.until(() => methods().length === 0, briefMs)
   const stragglers = [...new Set(methods().map(({ actor }) => actor))]
   if (stragglers.length === 0 || (await keepStragglers(silo, stragglers)))
-    return { partitions: closed, stragglers }
-  const busy = partitionsOf(methods())
+    return { partitions: wanted, stragglers }
+  const busy = methods().map(({ actor }) => actor.partition)
   silo.partitions.apply(busy, 'resume')
-  return { partitions: closed.filter((each) => !busy.includes(each)), stragglers: [] }
+  return { partitions: wanted.filter((each) => !busy.includes(each)), stragglers: [] }
 }

@@ -39,7 +39,7 @@ export class Monitors {
   viewChanged({ hosts }: View): void {
     const rank = hosts.findIndex(({ id }) => id === this.#self)
     const others = rank < 0 ? [] : [...hosts.slice(rank + 1), ...hosts.slice(0, rank)]
-    this.#keep(others.filter(({ acceptsMonitors }) => acceptsMonitors).slice(0, monitoredCount))
+    this.#keep(others.slice(0, monitoredCount))
   }
 
   close(): void {

@@ -4,7 +4,6 @@ import { traceOperation } from '../../../core/contracts/tracing.ts'
 import { actorLimits, type Request } from '../actor-parts.ts'
 import type { View } from '../directory.ts'
 import type { Silo } from '../hosting/silo.ts'
-import { isLegacyToken } from '../legacy/older-peers.ts'
 import type { Summarizer } from '../receipts/receipt-summary.ts'
 import { partitionMask, readRecord } from '../receipts/receipts.ts'
 import { recallPartitions } from '../receipts/takeover.ts'
@@ -33,10 +32,10 @@ export class OwnedPartitions {
   }
 
   receive(request: Request, index: number, token: number): void {
-    const { dispatcher, view } = this.#silo
+    const { dispatcher } = this.#silo
     const partition = this.#owned[index]
-    const isMeant = partition?.token === token || isLegacyToken(view, index, token)
-    if (partition === undefined || !isMeant || !partition.isOpen) return dispatcher.deliverLate(request)
+    if (partition === undefined || partition.token !== token || !partition.isOpen)
+      return dispatcher.deliverLate(request)
     if (partition.elsewhere.size > 0 && partition.elsewhere.has(request.id)) return request.again(false)
     if (partition.phase === 'serving' || (!request.isRepeat && request.key === undefined))
       return dispatcher.deliver(request, partition)

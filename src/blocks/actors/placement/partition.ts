@@ -18,8 +18,6 @@ export class Partition {
   readonly elsewhere = new Map<string, number>()
   /** Actors with changes that are not stored yet. */
   unstoredCount = 0
-  /** The last count of its dead letters, plus those of discarded tells since. */
-  deadLetters: { readonly atMs: number; readonly counted: Promise<number>; added: number } | undefined
 
   constructor(silo: Silo, index: number, token: number) {
     this.index = index

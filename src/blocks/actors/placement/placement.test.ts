@@ -8,6 +8,7 @@ const hostOf = (id: number): LiveHost => ({
   address: '',
   program: '',
   secret: '',
+  methods: [],
   isSealed: false,
 })
 

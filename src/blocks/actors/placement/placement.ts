@@ -1,5 +1,4 @@
 import type { View } from '../directory.ts'
-import { hasLegacyHost } from '../legacy/older-peers.ts'
 
 export interface Moves {
   readonly claim: readonly number[]
@@ -17,9 +16,7 @@ export function planMoves(view: View, self: string): Moves {
   const { owners } = view
   const hosts = view.hosts.filter(({ isLeaving }) => isLeaving !== true)
   const owned = new Map(hosts.map(({ id }) => [id, [] as number[]]))
-  const pins = new Map(
-    [...((hasLegacyHost(view) ? undefined : view.pins) ?? [])].filter(([, id]) => owned.has(id)),
-  )
+  const pins = new Map([...(view.pins ?? [])].filter(([, id]) => owned.has(id)))
   const pinned = [...pins.keys()]
   const forced = {
     claim: pinned.filter((each) => pins.get(each) === self && owners[each] === undefined),

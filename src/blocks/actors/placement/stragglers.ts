@@ -5,23 +5,20 @@ import { deleteKey, putJson } from '../../../core/block/key-operations.ts'
 import type { Compare } from '../../../core/contracts/store.ts'
 import type { Activation } from '../activation/activation.ts'
 import type { Silo } from '../hosting/silo.ts'
-import { noLegacyHostJoins } from '../legacy/lock-out.ts'
 import { writeAsOwner } from './owner-keys.ts'
 
 /** Guards the last write of a straggler. */
 export interface LateFence {
   /** They fail once another host may have loaded the actor. */
-  readonly compare: readonly [Compare, Compare]
+  readonly compare: readonly Compare[]
   /** The next owner reads the receipt there. */
   readonly receiptKey: string
 }
 
 /** Call it while this host still owns their closed partitions. False if they cannot be fenced. */
 export async function keepStragglers(silo: Silo, actors: readonly Activation[]): Promise<boolean> {
-  let guard: Promise<Compare | undefined> | undefined
-  const sharedGuard = () => (guard ??= noLegacyHostJoins(silo))
   const fences = await Promise.all(
-    actors.map((actor) => actor.partition.store.fenceStraggler(actor.id, keyOf(silo, actor), sharedGuard)),
+    actors.map((actor) => actor.partition.store.fenceStraggler(actor.id, keyOf(silo, actor))),
   )
   if (fences.includes(undefined)) return false
   for (const some of batches(silo, actors)) {

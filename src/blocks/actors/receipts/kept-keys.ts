@@ -8,13 +8,10 @@ import type { Silo } from '../hosting/silo.ts'
 import type { Partition } from '../placement/partition.ts'
 import { receiptName } from './receipts.ts'
 
-/** The fallback for callers without `keepKey`: a saga's nonce before the name of a step, which may be repeated hours later. */
-const stepKey = /[\da-f]{32}\./
-
 /** Where the result of this call is kept. `undefined` if its receipt is enough. */
 export function keptKeyOf(kind: ActorKind, request: Request): string | undefined {
-  const { key, keepsKey = kind.keepsKeys } = request
-  if (key === undefined || !(keepsKey || kind.keepsAllKeys || stepKey.test(key))) return undefined
+  const outlastsReceipt = kind.keepKeysMs > actorLimits.timeoutMsMax || isLongCall(request)
+  if (request.key === undefined || !outlastsReceipt) return undefined
   return kind.keys.results + createHash('sha256').update(receiptName(request)).digest('base64url')
 }
 

@@ -50,7 +50,7 @@ test.each([1, 3, 4])(
       })
       await spawnHost(bed, 'first', { hooks, change })
       const counters = openCounters(app, hooks)
-      const result = counters.call('a', 'run', whole, { keepKey: false })
+      const result = counters.call('a', 'run', whole)
       await sleep(app.world, 3_000)
       await spawnHost(bed, 'second', { hooks })
       expect([(await result) === large, await counters.call('a', 'get'), count]).toEqual([true, 1, last])

@@ -1,7 +1,6 @@
 // A result that does not fit into its call's commit is stored before it, in parts that expire like kept results.
-// The receipt then holds a reference, which hosts before 0.6 read as an error. So they never run the call again.
+// The receipt then holds a reference.
 import { digestOf } from '../../../core/block/digest.ts'
-import { AlthingError } from '../../../core/contracts/errors.ts'
 import type { ActorKind } from '../actor-kind.ts'
 import { actorLimits, type Request } from '../actor-parts.ts'
 import { fitsBeside, type Size, Write } from '../storage/write.ts'
@@ -9,7 +8,6 @@ import { indexKeyOf, keepMsOf, keptKeyOf } from './kept-keys.ts'
 import { erasedResult, receiptName } from './receipts.ts'
 
 const start = '!{"parts":'
-const tooLarge = 'this call has run before, and only a host of Althing 0.6 can read its large result'
 
 interface Reference {
   readonly parts: readonly [name: string, count: number, bytes: number]
@@ -45,8 +43,7 @@ export function partsOfResult(
     return part
   })
   const place: Reference = { parts: [name, parts.length, result.length] }
-  const althing = new AlthingError('too-large', tooLarge).toJSON()
-  return { parts, reference: `!${JSON.stringify({ ...place, althing })}` }
+  return { parts, reference: `!${JSON.stringify(place)}` }
 }
 
 /** An erasure replaces each part, which changes the length. */

@@ -1,6 +1,5 @@
 // The outcome of a call that committed nothing: an error, a cancellation or a result. It is kept among the receipts, under
 // the call's serial number. So the caller's own resend finds it, and the user's retry does not, even with the same key.
-import type { ValueDialect } from '../../../core/contracts/values.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import type { Request } from '../actor-parts.ts'
@@ -8,7 +7,6 @@ import { type Answer, answerOf, type Size, type Write } from '../storage/write.t
 import { errorJson, errorOfWire, messageJson } from '../wire.ts'
 import { erasedResult } from './receipts.ts'
 import { toldNothing } from './tell-results.ts'
-import type { Setting } from '../../../core/contracts/call-options.ts'
 
 const erased = 'this call has run before, and its result was erased with the actor; use a new key'
 const thrownMark = '!'
@@ -18,18 +16,12 @@ export function outcomeName(request: Request): string {
 }
 
 /** Remembers an outcome on this host. Adding it to `write` makes it known to the next owner too. */
-export function recordOutcome(
-  write: Write,
-  room: Size,
-  { request, isThrown, value }: Answer,
-  dialect: ValueDialect,
-  setting: Setting,
-): void {
+export function recordOutcome(write: Write, room: Size, { request, isThrown, value }: Answer): void {
   let text: string
   try {
-    text = isThrown ? thrownMark + errorJson(setting, value) : messageJson('the result', value, dialect)
+    text = isThrown ? thrownMark + errorJson(value) : messageJson('the result', value)
   } catch (error) {
-    text = thrownMark + errorJson(setting, error)
+    text = thrownMark + errorJson(error)
   }
   write.actor.partition.receipts.set(outcomeName(request), text)
   if (write.bytes + Buffer.byteLength(text) < room.receiptBytes / 2)

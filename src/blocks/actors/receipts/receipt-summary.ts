@@ -1,6 +1,6 @@
 // A summary is a Bloom filter of the receipts in a span of records. A new owner reads those records only for a call that it matches.
 //
-// Its key is `-FIRST`, beside the records. Its value is `END BASE64`: without a newline, older releases find no receipt in it.
+// Its key is `-FIRST`, beside the records. Its value is `END BASE64`.
 import { asBuffer, type KeySpan } from '../../../core/base/bytes.ts'
 import { mixBits } from '../../../core/base/mix-bits.ts'
 import { textHash } from '../../../core/base/text-hash.ts'

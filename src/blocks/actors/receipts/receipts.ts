@@ -8,7 +8,7 @@ import { type Fingerprint, fingerprintOf } from './receipt-summary.ts'
 export const receiptStepMs = 15_000
 const stepCount = actorLimits.receiptMs / receiptStepMs + 1
 
-/** No result begins with a space. It is valid JSON, so that earlier releases can read it. */
+/** No result begins with a space. */
 export const erasedResult = ' null'
 
 /** Receipts of an earlier owner that are only in the store. */

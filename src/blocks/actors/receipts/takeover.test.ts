@@ -70,7 +70,7 @@ async function repeatAcrossCrashes(app: App, bed: TestBed, isSpread: boolean, re
   const counters = openCounters(connect(app), hooks)
   if (isSpread) await counters.setHomes(['a'])
   const add = (id: string, number: number) =>
-    counters.call(id, 'add', 1, { key: `${number}`, timeoutMs: 30_000 })
+    counters.call(id, 'add', 1, { key: `${number}`, timeout: 30_000 })
   let isOver = false
   const caller = async (id: string) => {
     for (let count = 1; ; count++) {

@@ -10,17 +10,18 @@ test.each([
   ['after the receipt has gone', 120_000, 'moves'],
 ])('a call and a tell with one key count once %s', (_, waitMs, moves) =>
   simulate(async (app, bed) => {
-    const { host } = await spawnHost(bed, 'first')
-    const counters = openCounters(app)
-    // Only a receipt remembers this call for the first minute.
-    await counters.call('called', 'add', 5, { ...key, keepKey: waitMs > 60_000 })
+    // With a minute, only receipts remember the key.
+    const hooks = { keepKeysFor: waitMs > 60_000 ? '1d' : '1m' }
+    const { host } = await spawnHost(bed, 'first', { hooks })
+    const counters = openCounters(app, hooks)
+    await counters.call('called', 'add', 5, key)
     await counters.tell('told', 'add', 5, key)
     await sleep(app.world, waitMs)
     if (moves) await host.close()
     await counters.tell('called', 'add', 5, key)
     await counters.tell('called', 'add', 1)
-    if (moves) await spawnHost(bed, 'second')
-    expect(await counters.call('told', 'add', 5, { ...key, keepKey: true })).toBe(5)
+    if (moves) await spawnHost(bed, 'second', { hooks })
+    expect(await counters.call('told', 'add', 5, key)).toBe(5)
     await sleep(app.world, 1_000)
     expect([await counters.call('called', 'get'), await counters.call('told', 'get')]).toEqual([6, 5])
     expect(await keysUnder(app.store, '/althing/actors/counters/mail/')).toEqual([])

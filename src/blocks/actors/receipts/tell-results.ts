@@ -1,10 +1,11 @@
 // A tell with a key leaves a receipt like a call, so that the two count once. Spaces after its JSON mark it as a tell's:
 // the sender has already dropped repeated tells, so one that arrives has a key that has expired, and must run.
-import { exactJson, type JsonDialect } from '../../../core/base/exact-json.ts'
+import { exactJson } from '../../../core/base/exact-json.ts'
 import { AlthingError } from '../../../core/contracts/errors.ts'
+import { valueDialects } from '../../../core/contracts/values.ts'
 import { maxPayloadBytes } from '../../../core/messages/bounded-json.ts'
 
-/** Hosts before 0.7 read it as `null`. */
+/** The result of a tell whose method returned `undefined`. */
 export const toldNothing = 'null  '
 
 const notKept = 'a tell with this key has run, and its result could not be stored; use a new key'
@@ -14,9 +15,9 @@ export function isOfTell(text: string): boolean {
 }
 
 /** Usually nobody reads this result, so no value fails the tell or causes a warning. */
-export function tellResult(value: unknown, dialect: JsonDialect): string {
+export function tellResult(value: unknown): string {
   try {
-    const json = exactJson(value, dialect)
+    const json = exactJson(value, valueDialects.internal)
     if (Buffer.byteLength(json) <= maxPayloadBytes) return json === '' ? toldNothing : `${json} `
   } catch {
     // It has a cycle, or a getter that throws.

@@ -6,12 +6,12 @@ import type { ActorQueue } from '../effect-types.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { asAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
+import { reject } from '../../../core/retries/retry-errors.ts'
 import { ActorJournals, journalPrefix, type JournalState, type JournalView } from './actor-journals.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
 import { insisted, rest, tried, type User } from '../../../testing/recipe-simulation/user.ts'
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
 import { epochMs } from '../../../testing/world/simulated-clock.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 
 interface Change {
   readonly number: number
@@ -54,6 +54,8 @@ class ActorWorkload extends Workload {
   }
   readonly #journals = new ActorJournals(this.stage.log)
   readonly #partitions = this.stage.random('partitions').pick([1, 3, 8])
+  /** A minute needs only receipts. The default of a day would outlast the run. */
+  readonly #keepKeysFor = this.stage.random('keys').pick(['60s', '61s'])
   /** The copy of each actor that has answered under the highest token. */
   readonly #newest = new Map<string, { readonly token: number; readonly user: string }>()
   /** For each change that adds a job: the id under which the queue has received it. */
@@ -116,9 +118,8 @@ class ActorWorkload extends Workload {
     return service.open('journals', {
       targets: [queue],
       readOnly: ['peek'],
-      // The default of a day would outlast the run.
-      keepKeysFor: keeps(user.world, 'call-keys') ? undefined : '1m',
-      retry: { backoff: 50, onThrow: false },
+      keepKeysFor: this.#keepKeysFor,
+      backoff: 50,
       state,
       prefix: journalPrefix,
       partitions: this.#partitions,
@@ -211,7 +212,7 @@ class ActorWorkload extends Workload {
     method: 'read' | 'peek' | 'tail' = 'read',
   ): Promise<void> {
     const before = this.#check(() => this.#journals.lengthOf(id)) ?? 0
-    const view = await tried(user, () => actors.call(id, method, undefined, { timeoutMs: 5_000 }))
+    const view = await tried(user, () => actors.call(id, method, undefined, { timeout: 5_000 }))
     if (view !== undefined) this.#check(() => this.#journals.checkAnswer(id, view, before))
   }
 
@@ -220,7 +221,7 @@ class ActorWorkload extends Workload {
     const { random } = user
     const change = this.#drawChange(user)
     const key = random.chance(0.4) ? `key${change.number}` : undefined
-    const options = { timeoutMs: random.pick([300, 5_000, 5_000]), ...(key !== undefined && { key }) }
+    const options = { timeout: random.pick([300, 5_000, 5_000]), ...(key !== undefined && { key }) }
     const beganMs = user.nowMs()
     const call = (): Promise<JournalView> =>
       actors.call(id, 'change', change, options).catch((error: unknown) => {
@@ -311,7 +312,7 @@ function applied(
       self.timers.set(String(number), { at: timer.atMs, method: 'change', input })
   self.list('journal').push(number)
   self.set('head', { length, token: self.token })
-  if (fails) throw refusal('conflict', `simulated failure of actor call ${number}`)
+  if (fails) throw reject(refusal('conflict', `simulated failure of actor call ${number}`))
   return { length, last: number }
 }
 

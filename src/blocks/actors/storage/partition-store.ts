@@ -143,16 +143,14 @@ export class PartitionStore {
     return this.#inMain((main) => main.txn({ compare: isFenced ? [...compare, isOwned] : compare, then }))
   }
 
-  /** `listing` is the straggler's key in the directory. `undefined` if a home does not answer, or a legacy host is listed. */
-  async fenceStraggler(
-    id: string,
-    listing: string,
-    legacyGuard: () => Promise<Compare | undefined>,
-  ): Promise<LateFence | undefined> {
+  /** `listing` is the straggler's key in the directory. `undefined` if a home does not answer. */
+  async fenceStraggler(id: string, listing: string): Promise<LateFence | undefined> {
     const name = `${this.#partition.token}/${id}`
-    const key = this.canMove ? this.#key('late', name) : listing
-    const guard = await (this.#fence?.putLate(key) ?? legacyGuard())
-    return guard && { compare: [isPresent(key), guard], receiptKey: this.#key('receipts/late', name) }
+    const receiptKey = this.#key('receipts/late', name)
+    if (this.#fence === undefined) return { compare: [isPresent(listing)], receiptKey }
+    const key = this.#key('late', name)
+    const guard = await this.#fence.putLate(key)
+    return guard && { compare: [isPresent(key), guard], receiptKey }
   }
 
   /** Returns the last receipt record of a former owner's straggler, which can write nothing afterwards. */

@@ -15,7 +15,7 @@ import type { Silo } from '../hosting/silo.ts'
 import { decode, type Draft } from '../methods/draft.ts'
 import { roomOf, without, Write } from './write.ts'
 
-/** Above any real version, so that a host of 0.3 refuses to load an actor whose log is half applied. */
+/** Marks an actor whose log is half applied. It is above any real version. */
 export const redoVersion = 1e99
 
 /** Without a value it deletes the key. */

@@ -5,7 +5,6 @@ import { Activation } from '../activation/activation.ts'
 import { enableVersions, hasVersions } from '../activation/migration.ts'
 import { actorLimits, builtIn, type Request, shownMethod } from '../actor-parts.ts'
 import type { Silo } from '../hosting/silo.ts'
-import { hasMethod } from '../legacy/older-peers.ts'
 import { isCancellation } from '../methods/method-errors.ts'
 import type { Partition } from '../placement/partition.ts'
 import { indexKeyOf, keepMsOf, keptKeyOf } from '../receipts/kept-keys.ts'
@@ -85,9 +84,9 @@ export class Writer {
     const { receipts } = write.actor.partition
     const [{ room }, { kind }, { mailKey, key }] = [this, this.#silo, request]
     let [json, receipt]: [string, string | undefined] = ['', undefined]
-    if (mailKey === undefined) json = messageJson('the result', value, kind.dialect)
+    if (mailKey === undefined) json = messageJson('the result', value)
     else write.put(mailKey, undefined)
-    if (mailKey !== undefined && key !== undefined) json = tellResult(value, kind.dialect)
+    if (mailKey !== undefined && key !== undefined) json = tellResult(value)
     const large = partsOfResult(kind, room, write, request, json)
     const stored = large?.reference ?? json
     // A receipt must not make a tell fail that fits without it.
@@ -113,16 +112,14 @@ export class Writer {
     const { room } = this
     const isSingle = write.splitSpans(room)
     if (isSingle && fitsBeside(write, nothing, room)) return [write]
-    const isAllowed = this.#silo.view.hosts.every((host) => hasMethod(host, builtIn.redo))
-    const keysMax = isAllowed ? actorLimits.keysMax : room.operations
-    const needsLog = isAllowed && !isSingle && write.operations <= keysMax
+    const { keysMax } = actorLimits
+    const needsLog = !isSingle && write.operations <= keysMax
     const writes = needsLog ? withRedoLog(write, this.#silo, mailKey) : undefined
     if (writes === undefined || !fitsBeside(writes[0], nothing, room))
       throw refusal(
         'too-large',
         `the method '${shownMethod(method)}' writes ${write.operations} keys and ${(writes?.[0] ?? write).bytes} bytes, counting fields, items, tells and its result; ` +
-          `one call can write ${keysMax} keys and ${room.bytes} bytes` +
-          (isAllowed ? '' : '; to write more keys, upgrade all hosts to Althing 0.4'),
+          `one call can write ${keysMax} keys and ${room.bytes} bytes`,
       )
     write.actor.extend().redoCount++
     return writes

@@ -34,36 +34,30 @@ test('any chunks read back from their groups as they were written', () => {
   expect(joined).toBeGreaterThan(100)
 })
 
-test('deltas are grouped only under the setting, and a process without it follows, resumes and continues them', () =>
+test('deltas are stored in groups, and another process follows, resumes and continues them', () =>
   simulate(async (app) => {
     const words = Array.from({ length: 170 }, (_, n) => ({ type: 'text-delta', id: 't', delta: `word${n} ` }))
     const chunks = [...words, { at: new Date(1) }, { at: new Date(2) }, { at: new Date(3) }]
-    const busOf = (compatibility: '0.6' | '0.7') =>
-      new BusService({ ...app, world: { ...app.world, compatibility } })
-    const storedText = async (compatibility: '0.6' | '0.7') => {
-      const [live, other] = [busOf(compatibility).live<object>('a'), busOf('0.6').live<object>('a')]
-      const follow = async (after?: string) => {
-        const events = []
-        for await (const event of other.follow({ after })) if (event.type === 'chunk') events.push(event)
-        return events
-      }
-      const following = follow()
-      await live.produce(
-        {},
-        async ({ write }) => {
-          for (const chunk of chunks) await sleep(app.world, 5).then(() => write(chunk))
-        },
-        { append: true },
-      )
-      const { kvs } = await app.store.range(prefixRange(livePrefix))
-      await other.produce({}, ({ write }) => write({}), { append: true, end: true })
-      const events = await following
-      expect(events.map(({ data }) => data)).toEqual([...chunks, {}])
-      expect(await follow(events[20]?.id)).toEqual(events.slice(21))
-      await app.store.txn({ then: [{ op: 'delete', ...prefixRange(livePrefix) }] })
-      return Buffer.concat(kvs.map(({ value }) => value)).toString()
+    const live = new BusService(app).live<object>('a')
+    const other = new BusService(app).live<object>('a')
+    const follow = async (after?: string) => {
+      const events = []
+      for await (const event of other.follow({ after })) if (event.type === 'chunk') events.push(event)
+      return events
     }
-    const [whole, grouped] = [await storedText('0.6'), await storedText('0.7')]
-    expect(whole).not.toContain('groups')
-    expect(grouped.length).toBeLessThan(whole.length / 3)
+    const following = follow()
+    await live.produce(
+      {},
+      async ({ write }) => {
+        for (const chunk of chunks) await sleep(app.world, 5).then(() => write(chunk))
+      },
+      { append: true },
+    )
+    const { kvs } = await app.store.range(prefixRange(livePrefix))
+    await other.produce({}, ({ write }) => write({}), { append: true, end: true })
+    const events = await following
+    expect(events.map(({ data }) => data)).toEqual([...chunks, {}])
+    expect(await follow(events[20]?.id)).toEqual(events.slice(21))
+    const stored = Buffer.concat(kvs.map(({ value }) => value))
+    expect(stored.length).toBeLessThan(JSON.stringify(chunks).length / 3)
   }))

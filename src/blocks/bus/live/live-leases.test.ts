@@ -4,7 +4,6 @@ import { reject } from '../../../core/retries/retry-errors.ts'
 import { testWorkflow, type WorkflowTest } from '../../../testing/workflows/index.ts'
 import { livePrefix } from '../bus-keys.ts'
 
-const newest = { compatibility: '0.6' } as const
 const large = 'x'.repeat(300_000)
 
 /** A turn writes, waits for an answer, and writes that. */
@@ -56,7 +55,7 @@ test('a stream lasts while its run waits, keeps its retention afterwards, and en
     expect((await stored()).map(({ value }) => Buffer.from(value).includes('secret'))).toEqual([false])
     await context.sleep('8d')
     expect(await stored()).toEqual([])
-  }, newest))
+  }))
 
 test('with a crash at each commit, no chunk is lost or outlives its retention', () =>
   testWorkflow(
@@ -70,7 +69,7 @@ test('with a crash at each commit, no chunk is lost or outlives its retention', 
       await context.sleep('2m')
       expect(await stored()).toHaveLength(1)
     },
-    { ...newest, crashes: true },
+    { crashes: true },
   ))
 
 test.each([
@@ -88,7 +87,7 @@ test.each([
     await turns.resume('a')
     await context.sleep('1s')
     expect(await followed()).toEqual(seen)
-  }, newest),
+  }),
 )
 
 test('a reserved stream has not started, so its first attempt causes no reset', () =>
@@ -109,7 +108,7 @@ test('a reserved stream has not started, so its first attempt causes no reset', 
     const first = live.follow()[Symbol.asyncIterator]().next()
     await sleep('110m')
     expect([(await first).value.type, (await live.read())?.chunks]).toEqual(['chunk', ['hi']])
-  }, newest))
+  }))
 
 test("an erased run's stream is gone after the retention", () =>
   testWorkflow(async (context) => {
@@ -122,7 +121,7 @@ test("an erased run's stream is gone after the retention", () =>
     await turns.erase('a')
     await context.sleep('2m')
     expect(await stored()).toEqual([])
-  }, newest))
+  }))
 
 test.each(['resume', 'restart'] as const)('%s reopens the stream before any worker gets to it', (repair) =>
   testWorkflow(async (context) => {
@@ -141,5 +140,5 @@ test.each(['resume', 'restart'] as const)('%s reopens the stream before any work
     await scene(context).turns.signal('a', 'answer', 'yes')
     await context.sleep('1s')
     expect((await following).slice(-2)).toEqual(['yes', 'end'])
-  }, newest),
+  }),
 )

@@ -33,7 +33,7 @@ export async function leaseForRun(
   let head: Head = { ...(found.start > 0 && pages.length === 0 ? emptyHead(world) : found), isHeld: true }
   if (hasEnded) {
     const { id, start, chunks, state, run = { startedMs, state } } = found
-    puts.push(...pageWrites(world, id, start, chunks.map(textOf), lease))
+    puts.push(...pageWrites(id, start, chunks.map(textOf), lease))
     head = {
       ...found,
       isHeld: undefined,
@@ -44,7 +44,7 @@ export async function leaseForRun(
   }
   // The name of an erased stream stays only for the retention.
   const outlasts = hasEnded && keepMs > retentionMs && found.erasedMs === undefined
-  puts.push(putHead(world, key, head, outlasts ? await grant(keepMs) : lease))
+  puts.push(putHead(key, head, outlasts ? await grant(keepMs) : lease))
   const compare = [writtenAt(key, stored?.modRevision ?? 0)]
   for (const then of inChunks(puts, bytesOf, { countMax: 64, bytesMax: maxInlineBytes })) {
     if ((await writes.write({ compare, then })) !== undefined) continue

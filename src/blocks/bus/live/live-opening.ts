@@ -118,9 +118,7 @@ export class LiveOpening {
         field: 'append',
         limit: maxParts,
       })
-    const then: Operation[] = [
-      { op: 'put', key, value: withChunks(head, chunksField(this.#parts.world, tail)), lease },
-    ]
+    const then: Operation[] = [{ op: 'put', key, value: withChunks(head, chunksField(tail)), lease }]
     if (part ?? former) then.push(putJson(indexKey(id), index, lease))
     const compare = owner.fence === undefined ? [] : [fenceCompare(owner.fence)]
     if (former === undefined || id === former.id) compare.push(writtenAt(key, stored?.modRevision ?? 0))
@@ -172,7 +170,7 @@ export class LiveOpening {
     const { lease, ttlMs } = await (stored && headIn(stored).isHeld
       ? store.keepLeaseAlive(stored.lease, { signal })
       : store.grantLease({ ttlMs: this.#attempt.retentionMs }, { signal }))
-    for (const page of pageWrites(world, id, 0, texts, lease)) await store.txn({ then: [page] }, { signal })
+    for (const page of pageWrites(id, 0, texts, lease)) await store.txn({ then: [page] }, { signal })
     const bytes = texts.reduce((sum, text) => sum + Buffer.byteLength(text), 0)
     return { id, start: texts.length, tail: [], bytes, index, lease, ttlMs }
   }

@@ -4,7 +4,6 @@ import { sortable } from '../../../core/block/expiry.ts'
 import { putJson, recordIn } from '../../../core/block/key-operations.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
 import type { CallOptions, Operation, Store } from '../../../core/contracts/store.ts'
-import type { World } from '../../../core/contracts/world.ts'
 import { inChunks } from '../../../core/messages/in-chunks.ts'
 import { chunksField, type Head, pageIn, pageKey, piecesRange, withChunks } from './live-records.ts'
 
@@ -15,7 +14,6 @@ const pagesPerRead = 16
 
 /** Stores chunks, given as JSON, from position `start`. Each operation may fill a transaction. */
 export function* pageWrites(
-  world: World,
   id: string,
   start: number,
   texts: readonly string[],
@@ -27,7 +25,7 @@ export function* pageWrites(
       yield {
         op: 'put',
         key: pageKey(id, start + some.length),
-        value: withChunks({ start }, chunksField(world, some)),
+        value: withChunks({ start }, chunksField(some)),
         lease,
       }
     else

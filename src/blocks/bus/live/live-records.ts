@@ -7,13 +7,12 @@
  *     pages/ID/index  the parts that were appended, and the id that this one replaced
  *
  * An attempt that only appends keeps the id and the lease. Every small chunk passes through the head, so a follower that keeps up reads no pages.
- * A head or page has either `chunks` or, from the setting 0.7 on, `groups`: see `joined-chunks.ts`.
+ * A head or page has either `chunks` or `groups`: see `joined-chunks.ts`.
  */
 import { bytesFromText, type KeySpan, prefixRange } from '../../../core/base/bytes.ts'
 import { sortable } from '../../../core/block/expiry.ts'
 import { recordIn } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import { type AlthingError, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { Compare, KeyValue, Operation } from '../../../core/contracts/store.ts'
 import { valueJson } from '../../../core/contracts/values.ts'
@@ -102,8 +101,8 @@ export function indexKey(id: string): string {
 }
 
 /** The field of a head or page that holds these chunks, which are already JSON. */
-export function chunksField(world: World, chunks: readonly string[]): string {
-  const groups = keeps(world, 'joined-deltas') ? undefined : joinedChunks(chunks)
+export function chunksField(chunks: readonly string[]): string {
+  const groups = joinedChunks(chunks)
   return groups === undefined ? `"chunks":[${chunks.join(',')}]` : `"groups":[${groups}]`
 }
 
@@ -111,8 +110,8 @@ export function withChunks(record: Omit<Head | Page, 'chunks'>, field: string): 
   return bytesFromText(`${JSON.stringify(record).slice(0, -1)},${field}}`)
 }
 
-export function putHead(world: World, key: string, { chunks, ...head }: Head, lease: number): Operation {
-  return { op: 'put', key, value: withChunks(head, chunksField(world, chunks.map(textOf))), lease }
+export function putHead(key: string, { chunks, ...head }: Head, lease: number): Operation {
+  return { op: 'put', key, value: withChunks(head, chunksField(chunks.map(textOf))), lease }
 }
 
 export function pageIn(kv: KeyValue): Page {

@@ -262,7 +262,7 @@ export class LiveStream<Chunk = string> {
         head.id === former.id ? [] : [putJson(indexKey(head.id), { former: former.id, parts: [] }, lease)]
       const request = {
         compare: [writtenAt(this.#key, stored?.modRevision ?? 0)],
-        then: [putHead(this.#parts.world, this.#key, head, lease), ...link],
+        then: [putHead(this.#key, head, lease), ...link],
         else: [{ op: 'range', key: this.#key } as const],
       }
       const [reply] = (await writeTxn(store, request, { ...call, fence })).replies

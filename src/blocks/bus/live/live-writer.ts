@@ -6,7 +6,6 @@ import { insist } from '../../../core/block/insist.ts'
 import { writtenAt } from '../../../core/block/key-operations.ts'
 import { type StepLife, stepLife } from '../../../core/block/step-origin.ts'
 import { withTurn } from '../../../core/block/with-turn.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import {
   type AlthingError,
   invalidArgument,
@@ -69,7 +68,7 @@ export class LiveWriter {
     this.#parts = parts
     this.#key = key
     this.#attempt = attempt
-    this.#step = keeps(parts.world, 'output-heartbeats') ? undefined : owner[stepLife]?.()
+    this.#step = owner[stepLife]?.()
     this.#stopped = new LinkedSignal([parts.closing])
     this.#aborted = new LinkedSignal([this.#stopped.signal, ...new Set([owner.signal, owner.lost])])
   }
@@ -111,7 +110,7 @@ export class LiveWriter {
     this.#lease = opened.lease
     this.#tail = opened.tail
     this.#tailBytes = Buffer.byteLength(opened.tail.join())
-    this.#tailField = chunksField(this.#parts.world, opened.tail)
+    this.#tailField = chunksField(opened.tail)
     this.#totalBytes = opened.bytes
     // The size that pages have reached after so many bytes.
     this.#pageBytes = Math.sqrt(pageBytes.first ** 2 + 2 * pageBytes.growth * opened.bytes)
@@ -136,8 +135,7 @@ export class LiveWriter {
   #write(chunk: unknown): void {
     this.#aborted.signal.throwIfAborted()
     if (this.#hasReturned) throw finished()
-    const dialect = valueDialects.internal
-    const text = valueJson('chunk', chunk, dialect === 'internal' ? 'quiet' : dialect)
+    const text = valueJson('chunk', chunk, valueDialects.internal)
     if (text === '') throw invalidArgument('chunk', chunk, 'a JSON value')
     const bytes = Buffer.byteLength(text)
     const isLimited = this.#attempt.owner[firstChunks] === undefined
@@ -233,7 +231,7 @@ export class LiveWriter {
     this.#fillTail()
     if (this.#pending.length === 0 && this.#hasReturned)
       this.#head = { ...this.#head, state: this.#wantedState, writer: undefined, bytes: this.#totalBytes }
-    this.#tailField = chunksField(world, this.#tail)
+    this.#tailField = chunksField(this.#tail)
     const value = withChunks(this.#head, this.#tailField)
     const compare = [writtenAt(key, this.#revision), ...(this.#head.state === 'ended' ? this.#fence() : [])]
     const then: Operation[] = [{ op: 'put', key, value, lease: this.#lease }, ...page]
@@ -252,7 +250,7 @@ export class LiveWriter {
     const { world, writes } = this.#parts
     const { id, start } = this.#head
     const compare = [writtenAt(this.#key, this.#revision)]
-    for (const piece of pageWrites(world, id, start, this.#pending.splice(0, 1), this.#lease))
+    for (const piece of pageWrites(id, start, this.#pending.splice(0, 1), this.#lease))
       await insist(world, this.#stopped.signal, () => writes.write({ compare, then: [piece] }))
     this.#head = { ...this.#head, start: start + 1 }
   }

@@ -34,9 +34,7 @@ class LiveWorkload extends Workload {
   }
 
   async use(user: User): Promise<void> {
-    // Processes with and without groups of deltas share the streams, as while a new setting is deployed.
-    const world = { ...user.world, compatibility: user.random.chance(0.7) ? '0.7' : '0.6' } as const
-    await repeatedly(user, new BusService({ ...user, world }), async (bus) => {
+    await repeatedly(user, new BusService(user), async (bus) => {
       if (user.random.chance(0.7)) this.#streams += 1
       const name = `s${this.#streams}`
       if (this.#browsers.size < 20) this.#browsers.add({ name, shown: [] })

@@ -31,7 +31,7 @@ export interface StageRecord {
   /** A topic of the user, or the stage that sends events through the topic {@link shuffleTopic}. */
   readonly inputs: readonly ({ readonly topic: string } | { readonly stage: string })[]
   readonly sinks: readonly string[]
-  /** Absent in the first format: see `job-format.ts`. */
+  /** Absent in the first format: see `migrations/job-format.ts`. */
   readonly format?: 2
 }
 

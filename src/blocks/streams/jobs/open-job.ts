@@ -3,16 +3,17 @@ import type { Log } from '../../../core/contracts/log.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { isAbsent, isPresent, putJson, recordIn } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
+import { untilOlderProcessesLeave } from '../../../core/block/older-processes.ts'
 import { allPartitions } from '../../topics/positions.ts'
 import type { Graph } from '../graph.ts'
+import { needsUpgrade, upgradeJob } from '../migrations/job-format.ts'
 import { type MergeName, mergeNameOf } from '../operators/merges.ts'
 import type { MemberParts } from '../running/job-member.ts'
 import type { FoundTopic } from '../running/outputs.ts'
 import type { JobSettings } from '../stream-options.ts'
-import { adoptLayout } from './job-format.ts'
 import type { JobParts } from './job-parts.ts'
-import { type JobRecord, JobView, shuffleTopic, type StageRecord } from './job-records.ts'
-import { planStages, sourcesOf } from './plan.ts'
+import { JobKeys, type JobRecord, JobView, shuffleTopic, type StageRecord } from './job-records.ts'
+import { adoptLayout, planStages, sourcesOf } from './plan.ts'
 import { checkFits } from './savepoints.ts'
 
 export type OpenedJob = Pick<MemberParts, 'log' | 'keys' | 'settings' | 'stages' | 'found'> & {
@@ -72,6 +73,23 @@ export async function openJob(
     shufflesOf(view).map(({ topic, partitions }) => topics.catalog.find(topic, { partitions }, call)),
   )
   return { log, keys: view.keys, settings, stages, found, jobId: view.job.id }
+}
+
+/** Resolves with the revision of the job's record, once this process may join the job. Rejects with `not-found`. */
+export async function revisionToJoin(
+  parts: JobParts,
+  name: string,
+  id: string,
+  signal: AbortSignal,
+): Promise<number> {
+  const { store } = parts
+  await untilOlderProcessesLeave(parts, new JobKeys(name).members, signal)
+  for (;;) {
+    const view = await JobView.read(store, name, { signal })
+    if (view.job.id !== id) throw refusal('not-found', `the stream job '${name}' was removed`)
+    if (!needsUpgrade(view.job)) return view.revisionOf(view.keys.job)
+    await upgradeJob(store, view, { signal })
+  }
 }
 
 /** Tells readers of the state how panes become windows. */

@@ -84,6 +84,16 @@ export function planStages(
   return checked([...stages.values()])
 }
 
+/** A stage keeps the layout that its state has, even if a new stage would get another. */
+export function adoptLayout(wanted: readonly StageRecord[], existing: readonly StageRecord[]): void {
+  for (const stage of wanted) {
+    const before = existing.find(({ name }) => name === stage.name)?.shape
+    if (before?.kind !== 'window' || stage.shape.kind !== 'window') continue
+    const { hasPanes: _, ...shape } = stage.shape
+    Object.assign(stage, { shape: before.hasPanes === true ? { ...shape, hasPanes: true } : shape })
+  }
+}
+
 export function sourcesOf(graph: Graph): Set<SourceNode> {
   return new Set(pathsOf(graph).flatMap(({ origin }) => ('topic' in origin ? [origin] : [])))
 }

@@ -17,7 +17,6 @@ import type { RunInfo } from '../state/run-format.ts'
 import { copyRun } from '../state/run-stack.ts'
 import { timeOf } from '../state/state-keys.ts'
 import type { SavepointDescription } from '../stream-types.ts'
-import { adoptLayout } from './job-format.ts'
 import { type JobParts, shelfOf, shelvesOf, withShelf } from './job-parts.ts'
 import {
   type Checkpoint,
@@ -28,6 +27,7 @@ import {
   JobView,
   type StageRecord,
 } from './job-records.ts'
+import { adoptLayout } from './plan.ts'
 
 interface SavepointRecord extends SavepointDescription, Pick<JobRecord, 'id' | 'checkpoints' | 'stages'> {
   readonly instances: readonly (readonly [name: string, checkpoint: Checkpoint])[]

@@ -18,7 +18,6 @@ const panesAbove = 8
 export function windowNode(
   given: WindowShape,
   aggregate: AnyAggregate,
-  showsSlices = false,
 ): Omit<OperatorNode, 'name' | 'inputs'> {
   const isSession = typeof given === 'object' && given !== null && 'gap' in given
   assertKnownOptions(given, [...(isSession ? ['gap'] : ['size', 'every']), 'allowedLateness'])
@@ -41,10 +40,7 @@ export function windowNode(
     )
   // A process without the job's code can read windows from panes only if it knows their merge.
   const mayUsePanes =
-    (showsSlices && canMerge) ||
-    mergeNameOf(aggregate) !== undefined ||
-    aggregate.combine === true ||
-    sizeMs > overlapMax * everyMs
+    mergeNameOf(aggregate) !== undefined || aggregate.combine === true || sizeMs > overlapMax * everyMs
   const panes = mayUsePanes && sizeMs > panesAbove * everyMs ? ({ hasPanes: true } as const) : {}
   const shape = { kind: 'window', sizeMs, everyMs, ...lateness, ...panes } as const
   return {

@@ -3,15 +3,13 @@
  *
  *     record   127, the sender's partition, its progress, all keys as one text, the data as one sequence, then the rest of each event
  *     event    length of the key, change of time, flags, then what the flags name: clock, count, origin, change of offset, data
- *
- * A record of the first format begins with the sender, which is below 127: sender, watermark, then for each event key, time, how late it is, data.
  */
 import { BinaryReader, BinaryWriter } from '../../../core/contracts/binary.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
-import { keyFromBytes } from '../../topics/binary-keys.ts'
+import { readFirstFormat } from '../migrations/shuffle-records.ts'
 import { packValue, SequencePacker, unpackSequence, unpackValue } from '../state/value-codec.ts'
 import type { KeyedEvent, MessagePlace } from '../stream-event.ts'
-import { type Progress, progressAt } from './progress.ts'
+import type { Progress } from './progress.ts'
 
 export interface Shuffled {
   readonly sender: number
@@ -141,18 +139,6 @@ function readEvents(reader: BinaryReader): KeyedEvent[] {
   }
   if (keyAt !== keys.length || dataAt !== sequence.length) throw reader.corrupt('has inconsistent fields')
   return events
-}
-
-function readFirstFormat(sender: number, reader: BinaryReader): Shuffled {
-  const progress = progressAt(reader.uint())
-  const events: KeyedEvent[] = []
-  while (!reader.isAtEnd) {
-    const key = keyFromBytes(reader.bytes())
-    const timeMs = reader.uint()
-    const clockMs = timeMs + reader.uint()
-    events.push({ key, data: unpackValue(reader.bytes()), timeMs, clockMs, origin: key })
-  }
-  return { sender, progress, events }
 }
 
 function writeChange(writer: BinaryWriter, change: number): void {

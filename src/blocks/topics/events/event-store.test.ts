@@ -292,7 +292,7 @@ describe('a projection', () => {
       const running = first.start()
       await first.caughtUp()
       await events.append('ann', paid(1, 2), { expectedVersion: 0 })
-      await expect(second.promote({ timeoutMs: 500 })).rejects.toMatchObject({ code: 'timeout' })
+      await expect(second.promote({ timeout: 500 })).rejects.toMatchObject({ code: 'timeout' })
       second.start()
       await Promise.all([first.caughtUp(), second.caughtUp()])
       expect([await model.version(), await model.get('ann')]).toEqual([1, 3])

@@ -82,7 +82,7 @@ export class EventCodec<Types extends EventTypes> {
       if (type === undefined)
         throw invalidArgument('type', event?.type, `one of ${[...this.#types.keys()].join(', ')}`)
       encoded.push({
-        ...(await type.encode(event.data, this.#parts.world)),
+        ...(await type.encode(event.data)),
         type: event.type,
       })
       if (!this.#declared.has(type)) used.add(type)

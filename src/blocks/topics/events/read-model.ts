@@ -1,5 +1,5 @@
 import { type Listing, pagedListing } from '../../../core/contracts/listing.ts'
-import { callOptions, callNames, type Setting } from '../../../core/contracts/call-options.ts'
+import { callOptions, callNames } from '../../../core/contracts/call-options.ts'
 import type { ByteString } from '../../../core/base/bytes.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
@@ -62,10 +62,8 @@ export class ProjectionKeys {
 export class ReadModel<Value = unknown> {
   readonly #store: TypedStore<Value>
   readonly #keys: ProjectionKeys
-  readonly #setting: Setting
 
-  constructor({ store, world }: TopicAccess, prefix: ByteString, name: string) {
-    this.#setting = world
+  constructor({ store }: TopicAccess, prefix: ByteString, name: string) {
     this.#store = new TypedStore(store)
     this.#keys = new ProjectionKeys(prefix, name)
   }

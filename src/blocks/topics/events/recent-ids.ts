@@ -7,7 +7,7 @@ const hashChars = 4
 
 /**
  * Short hashes of the ids of a stream's newest appends, so that a new id needs no search of the topic.
- * Older releases drop this from the head. It then starts again, and counts once it covers enough events.
+ * If a head lacks the list, it starts there, and counts once it covers enough events.
  */
 export interface RecentIds {
   /** The stream's version when the list was started. */

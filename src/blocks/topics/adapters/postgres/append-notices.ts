@@ -6,7 +6,6 @@ import type { Partition, ReadReply, ReadRequest } from '../../../../core/contrac
 import { pause } from '../../../../core/contracts/waiting.ts'
 import { ServerListener } from '../../../../engines/polling/server-listener.ts'
 import type { BlockTables } from '../../../../engines/postgres/block-tables.ts'
-import { hasCommonListener } from '../../../../engines/postgres/sql/watched-spans.ts'
 import { keyOf } from '../server-log/log-server.ts'
 import { WaitingReads } from '../server-log/waiting-reads.ts'
 
@@ -19,7 +18,7 @@ const lingerMs = 2_000
 /**
  * Wakes reads that wait. `NOTIFY` holds a server-wide lock while its transaction commits, so an append never sends one.
  * Its client sends one afterwards, for all recent appends, in a transaction that has nothing to sync.
- * Each partition has a channel. The common one serves clients of 0.3, while there are any.
+ * Each partition has a channel. Appends of events notify the common one from SQL.
  * One poll for all waiting reads finds the rest: users' transactions, dead producers, and everything behind a pooler.
  */
 export class AppendNotices {
@@ -110,18 +109,14 @@ export class AppendNotices {
 
   async #announce(): Promise<void> {
     this.#isAnnouncing = true
-    const { schema, channel } = this.#tables.access.place
-    const isCommon = this.#tables.isPatched ? hasCommonListener(schema, channel) : 'true'
-    const text = `select set_config('synchronous_commit', 'off', true), pg_notify(case when ${isCommon} then $1 else own end, key)
-from unnest($2::text[], $3::text[]) n(key, own)`
+    const text = `select set_config('synchronous_commit', 'off', true), pg_notify(channel, key)
+from unnest($1::text[], $2::text[]) n(key, channel)`
     while (this.#unannounced.size > 0 && !this.#closing.aborted) {
       const keys = [...this.#unannounced]
-      const values = [this.#channel, keys, keys.map((key) => this.#channelOf(key))]
+      const values = [keys, keys.map((key) => this.#channelOf(key))]
       this.#unannounced.clear()
       // Polls make up for a lost notification.
-      await this.#tables
-        .run({ name: `althing_tell${Number(isCommon === 'true')}${schema}`, text, values })
-        .catch(() => {})
+      await this.#tables.run({ name: 'althing_announce_appends', text, values }).catch(() => {})
       await pause(this.#tables.access.world, notifyEveryMs, this.#closing)
     }
     this.#isAnnouncing = false

@@ -2,7 +2,7 @@ import type { BlockSchema } from '../../../../engines/postgres/block-tables.ts'
 import { functions } from '../../../../engines/postgres/migration-sql.ts'
 import { commitTriggers } from '../../../../engines/postgres/sql/commit-triggers.ts'
 import { hasFunction } from '../../../../engines/postgres/sql/catalog.ts'
-import { isLate, viewFunctions } from '../../../../engines/postgres/sql/flush-marks.ts'
+import { isLate } from '../../../../engines/postgres/sql/flush-marks.ts'
 import { sequenceCatchUp } from '../../../../engines/postgres/sql/sequence-catch-up.ts'
 import {
   functionsWithoutMarks,
@@ -10,6 +10,7 @@ import {
   noMarks,
   withMarks,
 } from '../../../../engines/postgres/sql/without-marks.ts'
+import { undoStoreEdit } from '../../migrations/postgres-store-edit.ts'
 import { appending } from './sql/appending.ts'
 import { deleting } from './sql/deleting.ts'
 import { events } from './sql/events.ts'
@@ -33,10 +34,6 @@ const sequences = (schema: string) => [
   sequenceCatchUp(schema, 'log_staged', 'seq', 'busy'),
 ]
 
-/** When 0.4 creates these tables, it edits a function of the store. */
-const undoEdit = (schema: string): string =>
-  `if ${hasFunction(schema, 'guards_log_staged_events')} then ${viewFunctions(schema)} end if;`
-
 /** Numbered apart from the store's migrations, so releases without topics still open the schema. */
 export const logSchema: BlockSchema = {
   table: 'log_migrations',
@@ -53,7 +50,7 @@ export const logSchema: BlockSchema = {
     functions(schema, 'log_append', [
       ...parts(channel, withMarks(schema)),
       lateAppends(schema),
-      undoEdit(schema),
+      undoStoreEdit(schema),
     ]),
     ...sequences(schema),
     commitTriggers(

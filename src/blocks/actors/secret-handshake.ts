@@ -1,4 +1,4 @@
-// The handshake for peers without peer keys: releases 0.1 and 0.2, Bun and Deno.
+// The handshake for peers without peer keys: Bun and Deno.
 //
 //     host    challenge: 16 random bytes
 //     caller  hello:     version, 16 random bytes, proof, its name
@@ -6,16 +6,16 @@
 //
 // Both proofs, and the key that encrypts the frames off loopback, come from the host's secret.
 import { createHmac, timingSafeEqual } from 'node:crypto'
-import type { Connection, World } from '../../../core/contracts/world.ts'
-import type { HostRecord } from '../actor-keys.ts'
-import type { ReadHello, ReadWelcome } from '../wire.ts'
+import type { Connection, World } from '../../core/contracts/world.ts'
+import type { HostRecord } from './actor-keys.ts'
+import type { ReadHello, ReadWelcome } from './wire.ts'
 
 const version = 1
 const nonceBytes = 16
 const proofAt = 1 + nonceBytes
 const nameAt = proofAt + 32
 
-export function legacyGreet(
+export function greetWithSecret(
   { random }: World,
   connection: Connection,
   { secret, isSealed }: HostRecord,
@@ -34,7 +34,7 @@ export function legacyGreet(
   }
 }
 
-export function legacyReceive(
+export function receiveWithSecret(
   { random }: World,
   connection: Connection,
   { secret, isSealed }: HostRecord,
