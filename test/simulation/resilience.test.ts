@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest'
 import { clientOn } from '../../src/blocks/althing.ts'
-import { newestRelease } from '../../src/core/contracts/compatibility.ts'
 import { type App, simulate, sleep } from '../../src/core/block/test-bed.test-support.ts'
 import { checkLimitOvershoot } from '../../src/blocks/resilience/sim/limit-overshoot.ts'
 import { BreakerKeys, isOpenIn } from '../../src/blocks/resilience/cluster/breaker-agreement.ts'
@@ -25,7 +24,7 @@ test('two hundred instances: limits hold and breakers do not oscillate, while ma
       throw new Error('down')
     }
     const machine = async ({ world, store }: App): Promise<void> => {
-      const { parts } = clientOn({ store, world }, 'althing', { compatibility: newestRelease })
+      const { parts } = clientOn({ store, world }, 'althing', {})
       const run = async (): Promise<void> => {
         const policy = new ResilienceService({ store, world: parts.world, keeper: parts.keeper }).policy(
           'orders',

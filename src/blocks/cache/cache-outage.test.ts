@@ -137,7 +137,6 @@ test('writes that need the store still fail', () =>
   simulate(async (app, bed) => {
     const through = opened<number>(app, { save: () => {} })
     const behind = opened<number>(app, { save: () => {}, behind: true })
-    const older = new CacheService(app).open('prices')
     bed.isolate('app')
     await sleep(app.world, 10_000)
     const fence = { key: '/lock', token: 1 }
@@ -145,7 +144,6 @@ test('writes that need the store still fail', () =>
       () => through.set('tea', 4),
       () => through.delete('tea', { fence }),
       () => behind.delete('tea'),
-      () => older.delete('tea'),
     ])
       await expect(call()).rejects.toMatchObject({ retryable: true })
   }))

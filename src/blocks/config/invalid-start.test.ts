@@ -53,10 +53,8 @@ test('without a valid version that it may read, ready fails with the reason, and
     })
     const reader = new ConfigService({ ...app, store }).open('shop', { schema })
     await expect(reader.ready).rejects.toThrow(/shop has no version.*beta/)
-    const older = new ConfigService(app).open('shop', { schema })
     await sleep(app.world, 5_000)
-    expect(older.current).toBeUndefined()
+    expect(reader.current).toBeUndefined()
     await config.set('shop', { beta: false }, by)
-    await older.ready
     await eventually(app.world, () => expect(reader.get('beta')).toBe(false))
   }))

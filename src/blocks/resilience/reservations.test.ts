@@ -54,7 +54,8 @@ describe('budgets of limits', () => {
     'a cost that was taken during an outage is not refunded to the shared limit',
     () =>
       simulate(async (app, bed) => {
-        const limit = new ResilienceService(app).limit('model', { calls: 100, every: '10h', shared: true })
+        const rules = { calls: 100, every: '10h', shared: true, aloneShare: 0.1 }
+        const limit = new ResilienceService(app).limit('model', rules)
         await limit.reserve(100)
         const heal = bed.isolate('app')
         const alone = await limit.reserve(10)

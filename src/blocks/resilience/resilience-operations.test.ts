@@ -56,6 +56,9 @@ test('an operator opens a breaker for a while, or keeps it closed', () =>
     const orders = resilience.policy('orders', { breaker: { failures: 1, openFor: '1h' } })
     const answer = () => orders.run(() => 'done')
     const order = { name: 'orders', by, reason: 'they move house' }
+    await eventually(app.world, async () =>
+      expect((await operations.list.run(desk, {}, {})).policies).toHaveLength(1),
+    )
     await operations.force.run(desk, { ...order, state: 'open', for: '10s' }, {})
     await eventually(app.world, async () =>
       expect(await failureOf(answer())).toMatchObject({ details: { by: 'operator' } }),

@@ -59,7 +59,7 @@ test('a busy leader commits with one message, and updates the spare follower wit
 })
 
 test.each([
-  ['followers with readers, or of an older release', 0, 210],
+  ['followers with readers', 0, 210],
   ['the followers of a group that is not busy', mayLagFlag, 50],
 ])('nothing is postponed for %s', (_, flag, writes) => {
   const leader = new BusyLeader(flag, writes)

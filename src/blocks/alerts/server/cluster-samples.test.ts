@@ -7,12 +7,11 @@ test('the metrics of all nodes, and which of them answer', async () => {
   const cluster = new GrowingCluster(7, 3)
   await cluster.client(async (world) => {
     await eventually(world, 'all run', () => cluster.running.length === 3)
-    const [own, other] = cluster.running
-    if (own === undefined || other === undefined) throw new Error('no nodes')
+    const [own, ...others] = cluster.running
+    if (own === undefined) throw new Error('no nodes')
     const here = (id: number) => async (names: readonly string[]) =>
       names.map((name) => ({ name, value: id, labels: { node: String(id) } }))
-    // The third knows no such call, as an older version.
-    other.operators.register(sampleCalls(here(other.id)))
+    for (const other of others) other.operators.register(sampleCalls(here(other.id)))
     const silent = { id: 9, address: 'nowhere:1' }
     const members = new MemberClients({
       world,
@@ -30,7 +29,7 @@ test('the metrics of all nodes, and which of them answer', async () => {
       [3, 1],
       [9, 0],
     ])
-    expect(values('heat').toSorted()).toEqual([own.id, other.id].toSorted().map((id) => [id, id]))
+    expect(values('heat').toSorted()).toEqual([1, 2, 3].map((id) => [id, id]))
     members.close()
     const late = members.call(own.members[0] ?? silent, (client) => client.status())
     await expect(late).rejects.toMatchObject({ code: 'closed' })

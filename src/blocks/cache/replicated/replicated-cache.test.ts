@@ -166,7 +166,7 @@ describe('a replicated cache', () => {
     const cache = await cacheOf<unknown>(members)
     const circle: Record<string, unknown> = {}
     circle['self'] = circle
-    for (const value of [undefined, 5n, circle, () => {}])
+    for (const value of [undefined, Number.NaN, circle, () => {}])
       expect(() => cache.set('k', value)).toThrow(/value/)
     for (const key of ['', 'x'.repeat(1_025), 7 as unknown as string])
       expect(() => cache.set(key, 1)).toThrow(/key/)

@@ -71,6 +71,15 @@ describe('services over HTTP', () => {
     expect(await bed.json('/api/v1/services')).toEqual([])
   })
 
+  test("a check's `flap.changesMax` reaches its registration", async () => {
+    await using bed = await openHttpTestBed()
+    const address = bed.server.node.address
+    const check = { tcp: address, flap: { changesMax: 7, window: '9s' } }
+    expect(await bed.json('/api/v1/services/api/a', json({ address, check }))).toMatchObject({
+      check: { flapChangesMax: 7, flapWindowMs: 9_000 },
+    })
+  })
+
   test('an instance in another language is checked by a node', async () => {
     let status = 200
     const web = http.createServer((_request, response) => response.writeHead(status).end())

@@ -35,7 +35,7 @@ export class BlockDuties implements NodeDuty {
   #damaged = 0
 
   constructor(options: ClusterParts) {
-    const { world, self, host, membership, operators, isConnected } = options
+    const { world, self, host, operators, isConnected } = options
     this.#options = options
     const catalog = (this.#catalog = new BlockCatalog(host))
     const files = (this.#files = new PieceFiles(world, options.directory))

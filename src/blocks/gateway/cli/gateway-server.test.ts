@@ -68,20 +68,40 @@ test('key files rotate without a restart, and a broken one keeps its last keys',
   const place = { url: url(), service: 'orders', listen: '127.0.0.1:0' }
   const { gateway, close } = await startGatewayServer({ ...place, ...readKeyFiles(keyFiles), keyFiles })
   onTestFinished(close)
-  // Only a client that is not recognized gets a new cookie.
+  const clientOf = async (headers: Record<string, string>) => {
+    await fetch(`http://${gateway.address}`, { method: 'HEAD', headers })
+    return gateway.recentRoutes()[0]?.client
+  }
+  // A client with a valid cookie gets no new one.
   const newCookie = async (headers: Record<string, string>) =>
     (await fetch(`http://${gateway.address}`, { method: 'HEAD', headers })).headers
       .get('set-cookie')
       ?.split(';')[0]
   const cookie = (await newCookie({})) as string
-  expect(await newCookie(oldToken)).toBeUndefined()
+  expect(await clientOf(oldToken)).toBe('user:ada')
   await writeFile(keyFiles.cookie, 'short')
   const newToken = await rotateToken()
-  await expect.poll(() => newCookie(newToken)).toBeUndefined()
-  expect(await newCookie(oldToken)).toBeDefined()
+  await expect.poll(() => clientOf(newToken)).toBe('user:ada')
+  expect(await clientOf(oldToken)).not.toBe('user:ada')
   expect(await newCookie({ cookie })).toBeUndefined()
   await writeFile(keyFiles.cookie, 'b'.repeat(16))
   await expect.poll(() => newCookie({ cookie })).toBeDefined()
+})
+
+test.each(['gateway', 'sidecar'])('althing %s hides --compatibility, and takes only 0.7', async (command) => {
+  const run = (value: string) =>
+    runCommand([
+      command,
+      '--compatibility',
+      value,
+      '--grace',
+      'soon',
+      ...(command === 'gateway' ? ['--service', 'a'] : []),
+    ])
+  expect((await run('0.7')).err).toContain('--grace is')
+  expect((await run('0.6')).err).toContain('docs/operations/upgrades.md')
+  const { out } = await runCommand([command, '--help'])
+  expect([out.includes('--grace'), out.includes('compatibility')]).toEqual([true, false])
 })
 
 test('HTTP API and command tell where a request went, and where the next would go', async () => {

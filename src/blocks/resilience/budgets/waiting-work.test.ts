@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { type App, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
 import { effort } from '../../../../test/levels/level.ts'
 import { Althing } from '../../althing.ts'
+import type { WorkflowContext } from '../../workflows/engine/workflow-context.ts'
 import type { BudgetRules } from './budget-options.ts'
 import type { Budget } from './budget.ts'
 
@@ -133,7 +134,7 @@ test('three workers keep a provider busy without a 429, and serve small owners a
           provider.served += 1
           await sleep(each.world, 200)
         }
-        const turn: Parameters<typeof althing.workflows.open<null, void>>[1] = async (workflow) => {
+        const turn = async (workflow: WorkflowContext): Promise<void> => {
           for (let i = 0; i < 2; i++)
             await workflow.step('model', (during) => budget.run({ tokens: 1_000, during }, model))
         }

@@ -159,6 +159,8 @@ export function openAgents(
     state,
     methods: methodsOf(log, new OwnPosts(althing, options), turns),
     targets: [log, options.unusedPictures, ...(turns === undefined ? [] : [turns])],
+    // Clients retry within a minute. A day of keys would outgrow the agents' own data.
+    keepKeysFor: '1m',
     // A read that waits for the store must not hold up a popular author's claps.
     readOnly: ['identify', 'exists', 'profile', 'posts', 'read', 'notifications', 'earned'],
     wake: ({ state: { agents } }): Memory | Promise<Memory> =>

@@ -177,9 +177,8 @@ export class Agora {
   }
 }
 
-/** Clients retry within a minute. A day of keys would outgrow the agents' own data. */
-function keyOf(retry: Retry | undefined): { readonly key: string; readonly keepKey: false } | undefined {
-  return retry?.key === undefined ? undefined : { key: retry.key, keepKey: false }
+function keyOf(retry: Retry | undefined): { readonly key: string } | undefined {
+  return retry?.key === undefined ? undefined : { key: retry.key }
 }
 
 function assertToken(tokenHash: string | undefined, token: string): void {

@@ -1,7 +1,7 @@
 import { type Althing, AlthingError } from '../../althing.ts'
 import { atFirstUse } from './service-parts.ts'
 
-/** For what costs a saga or a task. The gateway keeps an agent on one worker, so each worker counts by itself. */
+/** For what costs a workflow or a task. The gateway keeps an agent on one worker, so each worker counts by itself. */
 export function limitPerAgent(althing: Althing, what: string, calls: number): (handle: string) => void {
   const limit = atFirstUse(() => althing.resilience.limit(`agora.${what}`, { calls, every: '1m' }))
   return (handle) => {

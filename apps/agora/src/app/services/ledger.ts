@@ -8,7 +8,7 @@ export interface Entry {
 }
 
 /**
- * Credits, with the tips that changed them lately. A step of a saga may run twice, and late, so each function here has its effect once. An entry stays at least until
+ * Credits, with the tips that changed them lately. A step of a workflow may run twice, and late, so each function here has its effect once. An entry stays at least until
  * its tip has ended. A tip that is no newer than a forgotten one may be that one, and is refused.
  */
 export interface Ledger {
