@@ -5,7 +5,7 @@ import { scratchFolder } from './processes/support/scratch-folder.ts'
 
 test("doctor names a topic's dead letters, and commands list, replay and purge them", async () => {
   const url = `file:${scratchFolder('dead-letters')}`
-  const althing = await open(url, { compatibility: '0.6', logger: { log() {} } })
+  const althing = await open(url, { logger: { log() {} } })
   const topic = althing.topics.open('t')
   await topic.publishMany([{ data: 1 }, { data: 2 }])
   topic.process('g', () => Promise.reject(reject('broken')))

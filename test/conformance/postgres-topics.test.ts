@@ -164,8 +164,8 @@ describe.skipIf(postgresUnavailable())('topics and files on PostgreSQL', () => {
   test('transactions take turns to execute on a stream, and wait no longer than their timeout', async () => {
     const events = (await openStore()).topics.events('e', { types })
     const [first, second, hasty] = [await begin(), await begin(), await begin()]
-    const execute = (transaction: pg.Client, timeoutMs = 60_000) =>
-      events.execute('a', listing, ({ length }) => paid(length), { transaction, timeoutMs })
+    const execute = (transaction: pg.Client, timeout = 60_000) =>
+      events.execute('a', listing, ({ length }) => paid(length), { transaction, timeout })
     await execute(first)
     expect((await first.query('show lock_timeout')).rows).toEqual([{ lock_timeout: '0' }])
     expect(await execute(hasty, 20)).toBe(1)
@@ -319,7 +319,7 @@ describe.skipIf(postgresUnavailable())('topics and files on PostgreSQL', () => {
     const fold = { initial: () => 0, apply: (count: number) => count + 1 }
     const write = async (n: number) => {
       const events = stores[n % 2]!.topics.events('e', { types })
-      const options = { fence: n === 0 ? lock.fence : undefined, timeoutMs: 60_000 }
+      const options = { fence: n === 0 ? lock.fence : undefined, timeout: 60_000 }
       for (let i = 0; i < 10; i++) await events.execute('a', fold, paid, options)
     }
     await Promise.all(upTo(4).map(write))

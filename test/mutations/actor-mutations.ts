@@ -276,11 +276,11 @@ export const actorMutations: readonly Mutation[] = [
     test: 'blocks/actors/large-calls.test.ts',
   },
   {
-    name: 'actor-keeps-every-discarded-tell',
-    file: 'blocks/actors/delivery/discarded-tells.ts',
-    find: 'deadLetters.added++',
+    name: 'actor-forgets-a-key-with-its-receipt',
+    file: 'blocks/actors/receipts/kept-keys.ts',
+    find: 'kind.keepKeysMs > actorLimits.timeoutMsMax || ',
     replace: '',
-    source: 'tells can fail faster than they are counted',
-    test: 'blocks/actors/delivery/discarded-tells.test.ts',
+    source: 'a workflow may repeat a step hours later',
+    test: 'blocks/actors/kept-keys.test.ts',
   },
 ]

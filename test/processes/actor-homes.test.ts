@@ -24,7 +24,7 @@ interface Stores {
 }
 
 const ids = Array.from({ length: 24 }, (_, i) => `account${i}`)
-const patiently = { timeoutMs: 60_000 }
+const patiently = { timeout: 60_000 }
 const password = 'not-to-be-shown'
 
 afterEach(async () => {

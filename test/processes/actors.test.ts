@@ -13,7 +13,7 @@ import { removeScratchFolders, scratchFolder } from './support/scratch-folder.ts
 type Accounts = ReturnType<typeof openAccounts>
 
 const ids = Array.from({ length: effort(24, 48) }, (_, i) => `account${i}`)
-const patiently = { timeoutMs: 55_000 }
+const patiently = { timeout: 55_000 }
 /** Without a rest, the payers take all the processor time that they can get. */
 const restMs = effort(300, 0)
 let cluster: NodeCluster

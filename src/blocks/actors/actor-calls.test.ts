@@ -21,7 +21,7 @@ describe('bad input', () => {
   test.each([
     [{ state: 1 }, 'state'],
     [{ state: { 'a/b': 1 } }, 'a part'],
-    [{ state: { at: new Date(0) } }, 'a value in state'],
+    [{ state: { at: /a/ } }, 'a value in state.at'],
     [{ methods: { get: 1 } }, 'methods.get'],
     [{ prefix: '/althing/locks/' }, 'prefix'],
     [{ partitions: 0 }, 'partitions'],
@@ -32,6 +32,7 @@ describe('bad input', () => {
     [{ targets: ['mail'] }, 'targets'],
     [{ version: 2 }, 'migrate'],
     [{ idle: '1s' }, 'idle'],
+    [{ retry: { attempts: 1 } }, 'retry'],
   ])('open refuses %j', async (options, field) => {
     await simulate(async (app) => {
       const open = async () =>
@@ -48,7 +49,7 @@ describe('bad input', () => {
         ['id', () => counters.call('a\tb', 'get')],
         ['id', () => counters.call(7 as never, 'get')],
         ['method', () => counters.call('a', 'toString' as never)],
-        ['input', () => counters.call('a', 'add', 1n as never)],
+        ['input', () => counters.call('a', 'add', Number.NaN)],
         ['key', () => counters.call('a', 'get', undefined, { key: '' })],
         ['timeout', () => counters.call('a', 'get', undefined, { timeout: 60_001 })],
         ['advertise', () => counters.host({ listen: '0.0.0.0:0' })],
@@ -70,8 +71,8 @@ describe('bad input', () => {
         push: (self) => (self.state.notes as string[]).push('x'),
         assign: (self) => Object.assign(self.state, { count: 1 }),
         nan: (self) => self.set('count', Number.NaN),
-        map: (self) => self.set('notes', new Map() as never),
-        frozen: (self) => self.set('notes', Object.freeze([new Map()]) as never),
+        error: (self) => self.set('notes', new Error('a') as never),
+        frozen: (self) => self.set('notes', Object.freeze([new Error('a')]) as never),
         hole: (self) => self.set('notes', [undefined] as never),
         circle: (self) => self.set('notes', circle as never),
         part: (self) => self.set('other' as never, 1 as never),
@@ -297,9 +298,12 @@ describe('the store', () => {
     })
   })
 
-  test('keeps a key for a minute, and in the end only the parts', async () => {
+  test('keeps a key for keepKeysFor, and in the end only the parts', async () => {
     await simulate(async (app) => {
-      const counters = openCounters(app, { run: (self) => self.set('count', undefined as never) })
+      const counters = openCounters(app, {
+        keepKeysFor: '1m',
+        run: (self) => self.set('count', undefined as never),
+      })
       const host = await counters.host()
       await counters.call('a', 'add', 1, { key: 'k' })
       await sleep(app.world, 60_000)

@@ -88,10 +88,7 @@ test('with copyValues, a local call gives what a remote one gives', async () => 
     await local.host()
     for (const actors of [local, remote]) {
       const input = [new Date(0)]
-      expect([await actors.call('a', 'echo', input), input.length]).toEqual([
-        ['string', new Date(0).toJSON()],
-        1,
-      ])
+      expect([await actors.call('a', 'echo', input), input.length]).toEqual([['object', new Date(0)], 1])
       await expect(actors.call('a', 'echo', ['x'.repeat(2 ** 24)])).rejects.toMatchObject({
         code: 'too-large',
       })
@@ -106,7 +103,7 @@ test('mistakes in a method name their cause, and store nothing', async () => {
     const mistakes: [string, (self: Counter) => unknown][] = [
       ['name', (self) => self.list('a\tb')],
       ['undefined', (self) => self.list('x').push(undefined)],
-      ['JSON', (self) => self.map('x').set('k', new Map())],
+      ['JSON', (self) => self.map('x').set('k', new Error('a'))],
       ['integer', (self) => self.list('x').at(0.5)],
       ['20000 keys', (self) => self.list('x').push(...idsOf(20_000))],
       ['schedule', (self) => self.timers.set('get', {})],

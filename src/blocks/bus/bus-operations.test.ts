@@ -24,8 +24,9 @@ test('operators publish, ask and bind, and leave nothing of their own behind', a
     expect(await operations.bind.run(desk, { ...pdf, kind: undefined }, {})).toEqual({ bound: false })
     const bindings = [{ queue: 'q', rule: { any: { format: 'pdf' } } }]
     expect(await operations.exchanges.run(desk, {}, {})).toEqual([{ name: 'x', kind: 'headers', bindings }])
+    expect(await operations.unbind.run(desk, { ...pdf, queue: 'other' }, {})).toEqual({ unbound: false })
     expect(await operations.unbind.run(desk, pdf, {})).toEqual({ unbound: true })
-    expect(await operations.unbind.run(desk, { ...pdf, rule: undefined }, {})).toEqual({ unbound: false })
+    await expect(operations.unbind.run(desk, pdf, {})).rejects.toMatchObject({ code: 'not-found' })
     expect(await keysUnder(app.store, busPrefix)).toEqual([])
   })
 })

@@ -11,7 +11,7 @@ export function actorTargets(): FuzzTarget[] {
   const errors = [refusal('conflict', 'taken', { by: 1 }), Object.assign(new RangeError('no'), { code: 'E' })]
   const frames = [
     '[[1,0,7,"a","add","k",0,1000,0,{"by":1}]]',
-    ...errors.map((each) => `[[1,1,${errorJson({ compatibility: '0.6' }, each)}]]`),
+    ...errors.map((each) => `[[1,1,${errorJson(each)}]]`),
   ]
   const readFrame = (input: Buffer): string => {
     const messages = channel.read(input)

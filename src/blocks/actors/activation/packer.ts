@@ -1,5 +1,6 @@
 import { detached } from '../../../core/base/async-context.ts'
 import { exactJson, parseExactJson } from '../../../core/base/exact-json.ts'
+import { valueDialects } from '../../../core/contracts/values.ts'
 import { type AnyState, frozenJson } from '../actor-kind.ts'
 import type { ActorParts } from '../actor-parts.ts'
 import type { Activation, Unpacked } from './activation.ts'
@@ -98,7 +99,7 @@ export class Packer {
         if (value === defaults[field]) return ''
         const text = before?.state[field] === value ? before?.texts[index] : undefined
         // A tab may mark a date, which can change although it is frozen.
-        return text === undefined || text.includes('\t') ? exactJson(value) : text
+        return text === undefined || text.includes('\t') ? exactJson(value, valueDialects.internal) : text
       })
       const packed = texts.join(separator)
       // Counting the bytes also joins the pieces in which V8 has built the text.

@@ -94,7 +94,7 @@ export class Draft {
   }
 
   putRecord(write: Write, key: string, record: unknown, isNeededSoon = true): void {
-    const value = record === undefined ? undefined : jsonBytes(record, 'dated')
+    const value = record === undefined ? undefined : jsonBytes(record, valueDialects.internal)
     write.put(key, value)
     this.#written.set(
       key,

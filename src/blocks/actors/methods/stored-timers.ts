@@ -5,6 +5,7 @@ import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import { valueDialects } from '../../../core/contracts/values.ts'
 import { sortable } from '../actor-keys.ts'
 import type { ActorTimer, ActorTimers, ActorTimerSchedule } from '../collection-types.ts'
 import type { Write } from '../storage/write.ts'
@@ -95,7 +96,11 @@ export class StoredTimers implements ActorTimers, Pending {
         `the actor '${actor.id}' would have ${timers.length} timers, but at most ${maxTimers} are allowed`,
       )
     const record = timers[0] && { due: `${sortable(timers[0].atMs)}.${silo.nextOrder(actor)}`, timers }
-    checkedValue(`the list of timers of the actor '${actor.id}'`, exactJson(record, 'dated'), silo.limits)
+    checkedValue(
+      `the list of timers of the actor '${actor.id}'`,
+      exactJson(record, valueDialects.internal),
+      silo.limits,
+    )
     if (stored !== undefined) write.put(dueKey(stored as TimersRecord), undefined)
     if (record !== undefined) write.put(dueKey(record), jsonBytes({ id: actor.id }))
     this.#draft.putRecord(write, this.recordKey, record)

@@ -11,7 +11,6 @@ import {
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { TxnRequest } from '../../../core/contracts/store.ts'
 import { type Counter, openCounters, spawnHost } from '../actors.test-support.ts'
-import { recordedAnswer } from './outcomes.ts'
 
 const results = '/althing/actors/counters/results/'
 const large = 'secret'.repeat(330_000)
@@ -78,7 +77,7 @@ test('the parts of a result without a key expire', () =>
     expect(await keysUnder(app.store, results)).toEqual([])
   }))
 
-test('a host that knows no parts answers a repeat with an error, and an erasure covers them', () =>
+test('an erasure covers the parts of a result', () =>
   simulate(async (app) => {
     const counters = openCounters(app, hooks)
     await counters.host()
@@ -87,11 +86,7 @@ test('a host that knows no parts answers a repeat with an error, and an erasure 
       (await readWholeRange(app.store, prefixRange(results))).kvs.map(({ value }) =>
         Buffer.from(value).toString(),
       )
-    const reference = (await stored()).find((text) => text.startsWith('!')) ?? ''
-    expect(recordedAnswer({} as never, reference)).toMatchObject({
-      isThrown: true,
-      value: { code: 'too-large' },
-    })
+    expect((await stored()).some((text) => text.includes('secret'))).toBe(true)
     await counters.destroy('a', { erase: true })
     expect((await stored()).some((text) => text.includes('secret'))).toBe(false)
     await expect(counters.call('a', 'run', whole, { key: 'k' })).rejects.toMatchObject({ code: 'not-found' })
