@@ -41,15 +41,15 @@ describe.each(readdirSync(storedFile('moved')))('a store that %s has moved', (re
           await using sealed = await open(server.url, { accept, timeout })
           expect((await sealed.raw.range({ key: 'kept' })).kvs[0]?.modRevision).toBeGreaterThan(1e10)
           await expect(sealed.store.put('kept', 2)).rejects.toThrow('moved to memory:')
-          await expect(sealed.topics.topic('t').publish(2)).rejects.toThrow('moved to memory:')
+          await expect(sealed.topics.open('t').publish(2)).rejects.toThrow('moved to memory:')
           await sealed.close()
           await run('unseal', server.url)
           await using unsealed = await open(server.url, { accept, timeout })
           await unsealed.store.put('kept', 2)
-          expect(await unsealed.topics.topic('t').publish(2)).toMatchObject({ offset: 1 })
+          expect(await unsealed.topics.open('t').publish(2)).toMatchObject({ offset: 1 })
           if (name !== 'postgres') return
           await using original = await open(log as string, { accept, timeout })
-          await original.topics.topic('t').publish(1)
+          await original.topics.open('t').publish(1)
           await using clone = await open(server.url, { log, timeout })
           await expect(clone.topics.list()).rejects.toThrow('another copy')
         },

@@ -30,7 +30,7 @@ interface Server {
   stop(): Promise<void>
 }
 
-interface ServerKind {
+export interface ServerKind {
   /** The reason why it cannot run on this machine. */
   readonly missing?: string | undefined
   start(): Promise<Server>
@@ -131,7 +131,7 @@ const folder: ServerKind = {
 }
 
 /** Without `log` or `blobs`, the store keeps its own topics or files. */
-type SetUp<Part> = { readonly store: Part; readonly log?: Part; readonly blobs?: Part }
+export type SetUp<Part> = { readonly store: Part; readonly log?: Part; readonly blobs?: Part }
 
 export const setUps: Readonly<Record<string, SetUp<ServerKind>>> = {
   etcd: { store: etcd, log: redis, blobs: s3 },
@@ -143,8 +143,15 @@ export const setUps: Readonly<Record<string, SetUp<ServerKind>>> = {
 /** A release is recorded on each of these that it supports. */
 export const recordedSetUps: typeof setUps = { ...setUps, 'postgres-alone': { store: postgresWithHome } }
 
-/** From 0.6 on. An application opens it first, so its runs are in tables. */
+/** Its runs are in tables. Up to 0.7, the other samples of PostgreSQL have them in keys. */
 export const tableSetUps: typeof setUps = { 'postgres-tables': { store: postgres } }
+
+/** Where release 0.7 was recorded under each of its settings, besides a folder. */
+export const settingSetUps: typeof setUps = {
+  'postgres-keys': { store: postgres },
+  'postgres-tables': { store: postgres },
+  redis: { store: redis, blobs: folder },
+}
 
 /** The engines that have their own layout for queues. */
 export const queueSetUps: typeof setUps = {

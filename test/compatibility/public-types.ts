@@ -2,15 +2,9 @@
 import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import ts from 'typescript-5'
 import { packageFolder } from '../processes/support/package-folder.ts'
 import { scratchFolder } from '../processes/support/scratch-folder.ts'
-
-// The recorder runs from `dist`, which has no copy of the scripts.
-const { withListOverloads } = (await import(
-  pathToFileURL(join(packageFolder, 'scripts/build/list-overloads.mjs')).href
-)) as typeof import('../../scripts/build/list-overloads.mjs')
 
 /** By path within `src`, such as `coordination/index.d.ts`. */
 export type Declarations = ReadonlyMap<string, string>
@@ -35,7 +29,7 @@ export function declarationsOf(checkout: string): Declarations {
       .toSorted()
       .map((file) => [
         file.replaceAll('\\', '/'),
-        withListOverloads(readFileSync(join(folder, 'src', file), 'utf8')).replaceAll(privateMember, ''),
+        readFileSync(join(folder, 'src', file), 'utf8').replaceAll(privateMember, ''),
       ]),
   )
 }

@@ -38,7 +38,7 @@ export async function recordMoved(release: Release): Promise<void> {
         async ({ store: server }, { log, ...options }) => {
           await migrate(restored, server.url)
           const althing = await open(server.url, options)
-          await althing.topics.topic('t').publish(1)
+          await althing.topics.open('t').publish(1)
           if (name === 'folder') await parkMessage(althing, release, postgres.url)
           await althing.close()
           if (name === 'postgres') {

@@ -16,7 +16,7 @@ export async function recordTopics(release: Release): Promise<void> {
     log: { segmentBytes: 200 },
   })
   const althing = new release.main.Althing(raw, world)
-  const orders = althing.topics.topic<number>('orders', { compression: 'gzip', retention: { size: '1GiB' } })
+  const orders = althing.topics.open<number>('orders', { compression: 'gzip', retention: { size: '1GiB' } })
   for (let n = 0; n < 20; n++)
     await orders.publish(n, { key: n % 2 === 0 ? 'even' : 'größe', headers: { n: `${n}` } })
   await orders.trim({ offsets: { 0: 2 } })

@@ -5,17 +5,16 @@ import { pathToFileURL } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import type { Althing } from 'althing'
 import { killAllChildren } from '../processes/support/child.ts'
-import { within } from '../processes/support/eventually.ts'
 import { scratchFolder } from '../processes/support/scratch-folder.ts'
 import type { Command } from 'commander'
 import { common } from './breaks.ts'
-import { type Contents, readAll, testMasterKey, writeAll } from './contents.ts'
+import { type Contents, readAll, testMasterKey } from './contents.ts'
 import { commandForms } from './command-forms.ts'
 import { compactDocument, documentOf } from './http-forms.ts'
 import { answersToCalls, answersToCommands, blockCalls, metricsOf } from './node-answers.ts'
 import { answersOf, operator, setUp } from './node-contents.ts'
 import { done, NodeOfRelease } from './node-of-release.ts'
-import { recordedSetUps, singleServer, tableSetUps, withServers } from './outside-servers.ts'
+import { recordedSetUps, singleServer, tableSetUps } from './outside-servers.ts'
 import { declarationsOf, reachable } from './public-types.ts'
 import { recordFiles } from './record-files.ts'
 import { recordKeys } from './record-keys.ts'
@@ -25,9 +24,9 @@ import { recordShards } from './record-shards.ts'
 import { recordStreams } from './record-streams.ts'
 import { recordTopics } from './record-topics.ts'
 import { importPathsOf, loadRelease } from './release.ts'
-import { packFolder, store, isStored, storeJson, unpackFolder, unreleasedEngines } from './stored-data.ts'
-import { type Scenarios, scenarios } from './in-flight/scenarios.ts'
+import { packFolder, store, storeJson, unlessStored, unpackFolder, unreleasedEngines } from './stored-data.ts'
 import { recordMoved } from './record-moved.ts'
+import { abandon, WorkRecorder } from './work-recorder.ts'
 
 const release = await loadRelease(process.argv[2] ?? '.')
 const isUnreleased = process.argv[3] === '--unreleased'
@@ -37,49 +36,7 @@ const { open, Althing: AlthingOfRelease } = release.main
 const { openLocalStore, openNatsStore } = release.engines
 const { createNodeWorld, NodeLogger } = release.world
 const options = { configKeys: [testMasterKey] }
-
-/** Writes data of every block. Resolves with a client that still holds locks and a job: copy the data while it is open. */
-async function fill(
-  name: string,
-  connect: (isInterrupted: boolean) => Promise<Althing>,
-  more?: Scenarios,
-): Promise<Althing> {
-  const notes: Record<string, unknown> = {}
-  const begin = async (isInterrupted: boolean): Promise<Althing> => {
-    const althing = await connect(isInterrupted)
-    for (const [title, scenario] of Object.entries({ ...more, ...scenarios }))
-      if ((scenario.isInterrupted ?? false) === isInterrupted && release.isAtLeast(scenario.since))
-        notes[title] = (await within(title, scenario.begin(althing, release), 60_000)) ?? null
-    return althing
-  }
-  await (await begin(false)).close()
-  const althing = await begin(true)
-  await writeAll(althing)
-  const leases = (await althing.raw.leases()).map(({ lease }) => lease)
-  storeJson(`${place}/${name}.work.json`, { leases, ...notes })
-  return althing
-}
-
-/** Does not wait: the client's server may be gone, and one of its actors never returns. */
-function abandon(althing: Althing): void {
-  void Promise.allSettled([althing.close(), althing.raw.close()])
-}
-
-async function recordEmbedded(
-  name: string,
-  openFirst: (directory: string) => Promise<Althing>,
-): Promise<void> {
-  const scratch = scratchFolder(name)
-  const first = await fill(name, () => openFirst(join(scratch, 'first')))
-  const contents = await readAll(first)
-  const packed = packFolder(join(scratch, 'first'))
-  unpackFolder(packed, join(scratch, 'second'))
-  const second = await open(`file:${join(scratch, 'second')}`, options)
-  store(`${place}/${name}.json.gz`, packed)
-  storeJson(`${place}/${name}.contents.json`, common(contents, await readAll(second)) as Contents)
-  await second.close()
-  abandon(first)
-}
+const recorder = new WorkRecorder(release, place)
 
 /** Most of it in a snapshot, the rest in the log. A small cache puts the keys on disk. */
 async function openWithSnapshots(directory: string, cacheBytes?: number): Promise<Althing> {
@@ -103,7 +60,7 @@ async function recordNode(): Promise<void> {
   await done(node.run([...addOperator, '--password-file', password], { ALTHING_TOKEN: String(token) }))
   for (const line of setUp) await done(node.run(line.split(' '), operator))
   const clients = { user: operator.ALTHING_USER, password: operator.ALTHING_PASSWORD }
-  const althing = await fill('node', () => open(node.url, { ...options, ...clients }))
+  const althing = await recorder.fill('node', () => open(node.url, { ...options, ...clients }))
   for (const [file, ...flags] of [['node.bak'], ['node-without-blobs.bak', '--without-blobs']] as const) {
     await done(node.run(['backup', join(scratch, file), '--all', ...flags], operator))
     store(`${place}/${file}.gz`, gzipSync(readFileSync(join(scratch, file))))
@@ -130,20 +87,10 @@ async function openNatsWithSnapshots(url: string): Promise<Althing> {
   return new AlthingOfRelease(await openNatsStore(world, { url, snapshotMessages: 100 }), world, singleServer)
 }
 
-async function recordOutsideEngine(name: string, setUp: (typeof recordedSetUps)[string]): Promise<void> {
-  await withServers(setUp, async (servers, options) => {
-    const { url, scenarios: more } = servers.store
-    if (name in tableSetUps) await (await open(url, { compatibility: '0.6' })).close()
-    const connect = (isLast: boolean) =>
-      name === 'nats' && isLast ? openNatsWithSnapshots(url) : open(url, options)
-    const althing = await fill(name, connect, more)
-    const contents = await readAll(althing)
-    storeJson(`${place}/${name}.contents.json`, common(contents, await readAll(althing)) as Contents)
-    for (const [role, server] of Object.entries(servers))
-      store(`${place}/${name}.${role}.json.gz`, await server.dump())
-    abandon(althing)
-  })
-}
+const recordOutsideEngine = (name: string, setUp: (typeof recordedSetUps)[string]): Promise<void> =>
+  recorder.recordServers(name, setUp, (url, options, isLast) =>
+    name === 'nats' && isLast ? openNatsWithSnapshots(url) : open(url, options),
+  )
 
 /** What a release offers and answers, whatever its files are like. */
 async function recordInterfaces(): Promise<void> {
@@ -166,12 +113,6 @@ async function recordInterfaces(): Promise<void> {
   storeJson(`${place}/command-answers.json`, commands)
 }
 
-/** Never changes a sample. To record one again, delete its files. */
-async function unlessStored(sample: string, record: () => Promise<void>): Promise<void> {
-  if (isStored(sample)) console.log(`keeping testdata/${sample}`)
-  else await record()
-}
-
 const folders: Record<string, (directory: string) => Promise<Althing>> = {
   'embedded-log': (directory) => open(`file:${directory}`, options),
   'embedded-snapshot': openWithSnapshots,
@@ -189,19 +130,18 @@ async function recordRelease(): Promise<void> {
   await unlessStored(`shards/${release.name}`, () => recordShards(release))
   await unlessStored(`files/${release.name}`, () => recordFiles(release))
   for (const [name, openFirst] of Object.entries(folders))
-    await unlessStored(`${place}/${name}.contents.json`, () => recordEmbedded(name, openFirst))
+    await unlessStored(`${place}/${name}.contents.json`, () => recorder.recordFolder(name, openFirst))
   await unlessStored(`${place}/node.answers.json`, recordNode)
   for (const [name, setUp] of Object.entries(recordedSetUps))
     await unlessStored(`${place}/${name}.store.json.gz`, () => recordOutsideEngine(name, setUp))
 }
 
-if (release.isAtLeast('0.4.0')) await unlessStored(`moved/${release.name}`, () => recordMoved(release))
-if (release.isAtLeast('0.6.0'))
-  for (const [name, setUp] of Object.entries(tableSetUps))
-    await unlessStored(`${place}/${name}.store.json.gz`, () => recordOutsideEngine(name, setUp))
+await unlessStored(`moved/${release.name}`, () => recordMoved(release))
+for (const [name, setUp] of Object.entries(tableSetUps))
+  await unlessStored(`${place}/${name}.store.json.gz`, () => recordOutsideEngine(name, setUp))
 if (isUnreleased) {
   await unlessStored(`${place}/embedded-log.contents.json`, () =>
-    recordEmbedded('embedded-log', (directory) => open(`file:${directory}`, options)),
+    recorder.recordFolder('embedded-log', (directory) => open(`file:${directory}`, options)),
   )
   for (const [name, setUp] of Object.entries(recordedSetUps))
     if (unreleasedEngines.includes(name))

@@ -31,12 +31,10 @@ export async function loadRelease(checkout: string) {
   return {
     name: execFileSync('git', ['rev-parse', 'HEAD'], { cwd: checkout, encoding: 'utf8' }).slice(0, 8),
     checkout,
-    isAtLeast: (other = version) => version.localeCompare(other, 'en', { numeric: true }) >= 0,
+    version,
     command: join(checkout, bin.althing),
     main: await load<typeof import('althing')>('.'),
-    /** Releases before 0.6 lack it. */
     loadAi: () => load<typeof import('althing/ai')>('./ai'),
-    /** Releases before 0.7 lack it. */
     loadLangGraph: () => load<typeof import('althing/langgraph')>('./langgraph'),
     bullmq: await load<typeof import('althing/bullmq')>('./bullmq'),
     coordination: await load<typeof import('althing/coordination')>('./coordination'),

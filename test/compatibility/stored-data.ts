@@ -22,10 +22,16 @@ const testdata = join(packageFolder, 'test', 'compatibility', 'testdata')
 /** The folder of each recorded release, such as `releases/d5745e6`. */
 export const releases: readonly string[] = releaseHistory.map(({ commit }) => `releases/${commit}`)
 
+/** Only the newest release's interfaces are kept: its types, commands, routes and metrics. */
+export const newestRecording = `releases/${newestRelease.commit}`
+
 /** Recordings of formats that are newer than the last release. They cover at most a folder and {@link unreleasedEngines}. */
 export const unreleased = (): string[] =>
   readdirSync(join(testdata, 'unreleased')).map((commit) => `unreleased/${commit}`)
 export const unreleasedEngines = ['postgres-alone', 'redis']
+
+/** The values of `compatibility` under which release 0.7 was recorded. `'0.3'` and `'0.4'` store what `none` does. */
+export const recordedSettings = ['0.1', '0.2', 'none', '0.5', '0.6', '0.7'] as const
 
 /** Options for a slow test of a recording: CI runs it for the newest release, and the long tests for all. */
 export const newestInCi = (recording: string): { tags: string[] } => ({
@@ -115,11 +121,19 @@ export const storedFile = (name: string): string => join(testdata, name)
 
 const maxBytes = 500 * 1024
 
-/** A `NAME.gz` above the limit is stored as `NAME.br`. Brotli also finds the repeats between a folder's files. */
+/** A larger `NAME.gz` is stored as `NAME.br`. Brotli also finds the repeats between a folder's files. */
+const maxGzipBytes = 100 * 1024
+
 const brotliFile = (name: string): string => storedFile(name.replace(/(\.gz)?$/, '.br'))
 
 export const isStored = (name: string): boolean =>
   existsSync(storedFile(name)) || existsSync(brotliFile(name))
+
+/** Never changes a sample. To record one again, delete its files. */
+export async function unlessStored(sample: string, record: () => Promise<void>): Promise<void> {
+  if (isStored(sample)) console.log(`keeping testdata/${sample}`)
+  else await record()
+}
 
 export function readStored(name: string): Buffer {
   if (!existsSync(brotliFile(name))) return readFileSync(storedFile(name))
@@ -150,9 +164,9 @@ export function store(name: string, content: string | Buffer): void {
   for (const path of [packageFolder, `${tmpdir()}/`, '/dist/chunks/'])
     if (unpacked.includes(path) || unpacked.includes(Buffer.from(path).toString('hex')))
       throw new Error(`${name} holds the path ${path}`)
-  const params = { [constants.BROTLI_PARAM_QUALITY]: 9, [constants.BROTLI_PARAM_LGWIN]: 24 }
+  const params = { [constants.BROTLI_PARAM_QUALITY]: 11, [constants.BROTLI_PARAM_LGWIN]: 24 }
   const [file, bytes] =
-    unpacked !== given && given.length > maxBytes
+    unpacked !== given && given.length > maxGzipBytes
       ? [brotliFile(name), brotliCompressSync(unpacked, { params })]
       : [storedFile(name), given]
   if (bytes.length > maxBytes) throw new Error(`${name} has ${bytes.length} bytes, over 500 KiB`)

@@ -17,6 +17,6 @@ test('stored seals and reports keep their meaning', async () => {
   await althing.raw.txn({ then })
   expect(await processFindings(althing.raw)).toMatchObject([{ severity: 'problem', forMs: 10_000 }])
   await expect(althing.store.put('a', 1)).rejects.toThrow('keys moved')
-  await expect(althing.topics.topic('t').publish(1)).rejects.toThrow('topics moved')
+  await expect(althing.topics.open('t').publish(1)).rejects.toThrow('topics moved')
   await expect((await althing.raw.openBlobs?.())?.put('b', new Uint8Array(1))).rejects.toThrow('blobs moved')
 })

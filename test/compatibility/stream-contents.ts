@@ -11,7 +11,7 @@ export async function publishTimed(
   topic: string,
   events: readonly Timed[],
 ): Promise<void> {
-  await topics.topic<Timed>(topic).publishMany(events.map((data) => ({ data, key: 'größe' })))
+  await topics.open<Timed>(topic).publishMany(events.map((data) => ({ data, key: 'größe' })))
 }
 
 /** The job of the stored folders, with each kind of operator. While `isStuck`, it fails at the click `unread`, which so stays between two stages. */
@@ -22,10 +22,10 @@ export function runOperators(
   isStuck = false,
 ): Promise<StreamJob> {
   const { streams, topics } = althing
-  const results = topics.topic<string>(name)
+  const results = topics.open<string>(name)
   const pipeline = (flow: Flow): void => {
     const from = (topic: string) =>
-      flow.from(topics.topic<Timed>(topic), { time: ([, timeMs]) => timeMs }).keyBy((_, { key }) => key ?? '')
+      flow.from(topics.open<Timed>(topic), { time: ([, timeMs]) => timeMs }).keyBy((_, { key }) => key ?? '')
     const [clicks, prices] = [from('clicks'), from('prices')]
     const named = (operator: string) => (text: unknown) => `${operator} ${String(text)}`
     const sliding = clicks.window('sliding', { size: 100, every: 10 }, count)

@@ -21,7 +21,7 @@ const afterSavepoint = [
 
 async function resultsOf({ topics }: Althing, name: string): Promise<string[]> {
   const found: string[] = []
-  for await (const { data } of topics.topic<string>(name).read({ until: 'end' })) found.push(data)
+  for await (const { data } of topics.open<string>(name).read({ until: 'end' })) found.push(data)
   return found.sort()
 }
 

@@ -16,10 +16,10 @@ export function runTotals(
     name,
     (flow) =>
       flow
-        .from(topics.topic<number>('orders'), { idle: '3650d' })
+        .from(topics.open<number>('orders'), { idle: '3650d' })
         .keyBy((_, { key }) => key ?? '')
         .aggregate('seen', seen)
-        .to(topics.topic(name)),
+        .to(topics.open(name)),
     { partitions: 1, commitEvery: '10ms', ...options },
   )
 }

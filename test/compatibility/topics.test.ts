@@ -14,7 +14,7 @@ test.each(readdirSync(storedFile('topics')))(
     const folder = scratchFolder('topics')
     unpackFolder(readStored(`topics/${name}`), folder)
     await using althing = await open(`file:${folder}`)
-    const orders = althing.topics.topic<number>('orders')
+    const orders = althing.topics.open<number>('orders')
     const found = []
     for await (const { offset, data, key, headers } of orders.read({ until: 'end' }))
       found.push([offset, data, key, headers])
@@ -35,7 +35,7 @@ test.each(readdirSync(storedFile('topics')))(
       ['again', { savepoint: 'kept' }, 0],
     ] as const) {
       await using _job = await runTotals(althing, job, options)
-      const reading = althing.topics.topic(job).read({ from: { offsets: { 0: offset } } })
+      const reading = althing.topics.open(job).read({ from: { offsets: { 0: offset } } })
       const results = reading[Symbol.asyncIterator]()
       expect((await results.next()).value).toMatchObject({ key: 'even', data: 10 })
       await results.return?.()

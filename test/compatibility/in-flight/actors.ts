@@ -3,7 +3,7 @@ import type { Althing } from 'althing'
 import { eventually } from '../../processes/support/eventually.ts'
 import { awkwardKeys, century, type Scenario } from './scenario.ts'
 
-const call = { timeoutMs: 60_000 }
+const call = { timeout: '1m' } as const
 
 /** The old release fails every `deliver`, which leaves a dead letter. */
 async function hostDiaries({ actors }: Althing, name: string, writer: 'old' | 'new') {
@@ -12,7 +12,7 @@ async function hostDiaries({ actors }: Althing, name: string, writer: 'old' | 'n
     state: { visits: 0 },
     version: 2,
     migrate: () => assert.fail('the stored version was lost'),
-    retry: { attempts: 1 },
+    attempts: 1,
     methods: {
       fill(self) {
         self.set('visits', 1)

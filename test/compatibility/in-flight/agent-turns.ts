@@ -3,7 +3,7 @@ import type { UIMessageChunk } from 'ai'
 import type { Althing } from 'althing'
 import type { durable as Durable } from 'althing/ai'
 import { eventually } from '../../processes/support/eventually.ts'
-import { century, type Scenario, withSetting } from './scenario.ts'
+import { century, type Scenario } from './scenario.ts'
 
 const tokens = { total: 1, noCache: 1, cacheRead: 0, cacheWrite: 0, text: 1, reasoning: 0 }
 const usage = { inputTokens: tokens, outputTokens: tokens }
@@ -57,11 +57,10 @@ async function agentOf(althing: Althing, durable: typeof Durable, calls: string[
 
 /** A streamed turn of `althing/ai` that waits for an approval. The notes are its token. */
 export const openTurn: Scenario<string> = {
-  since: '0.6.0',
-  async begin(recorder, release) {
+  async begin(althing, release) {
     const calls: string[] = []
     const { durable } = await release.loadAi()
-    const turns = await agentOf(withSetting(recorder, release, '0.6'), durable, calls)
+    const turns = await agentOf(althing, durable, calls)
     await turns.start(null, { id: '1' })
     await eventually('the request for approval is stored', async () =>
       (await turns.status('1')).steps.find(
@@ -76,6 +75,38 @@ export const openTurn: Scenario<string> = {
     assert.equal(await althing.workflows.resolveToken(token, true), 'accepted')
     assert.equal(await turns.result('1'), 'größe 2')
     assert.deepEqual(calls, ['pay', 'model 2'])
+  },
+}
+
+/** Gets its tools from `prepareCall`, and waits after its turn. */
+async function lateAgentOf({ workflows }: Althing, durable: typeof Durable) {
+  const { ToolLoopAgent } = await import('ai')
+  const { model, tools } = await partsOf([])
+  return workflows.open(
+    'late-tool',
+    async (workflow) => {
+      const prepareCall = <Call extends object>(call: Call) => ({ ...call, tools })
+      const agent = new ToolLoopAgent(durable(workflow, { model, prepareCall }))
+      const text = await (await agent.stream({ prompt: 'Pay it' })).text
+      workflow.setState('answered')
+      await workflow.waitFor('go')
+      return text
+    },
+    { keepFor: century },
+  )
+}
+
+/** Before 0.7, such tools were no steps, so the history lacks them. */
+export const lateTool: Scenario = {
+  async begin(althing, release) {
+    const turns = await lateAgentOf(althing, (await release.loadAi()).durable)
+    await turns.start(null, { id: '1' })
+    await eventually('the turn has ended', () => turns.state('1'))
+  },
+  async resume(althing) {
+    const turns = await lateAgentOf(althing, (await import('althing/ai')).durable)
+    await turns.signal('1', 'go')
+    assert.equal(await turns.result('1'), 'größe 2')
   },
 }
 
@@ -106,9 +137,8 @@ async function chatOf(
 
 /** A turn of `openChat` that waits for the retry of its second model call. The notes are its id. */
 export const openChatTurn: Scenario<string> = {
-  since: '0.7.0',
-  async begin(recorder, release) {
-    const althing = withSetting(recorder, release, '0.7')
+  since: '0.7',
+  async begin(althing, release) {
     const chat = await chatOf(althing, await release.loadAi(), [], true)
     const body = JSON.stringify({
       id: 'chat',
@@ -119,7 +149,7 @@ export const openChatTurn: Scenario<string> = {
     })
     for await (const bytes of response.body ?? []) if (Buffer.from(bytes).includes('data-retry')) break
     return await eventually('the failure is stored', async () => {
-      const [turn] = (await althing.workflows.search({ name: 'open-chat' })).transactions
+      const [turn] = (await althing.workflows.search({ name: 'open-chat' })).runs
       return turn?.steps.some(({ state }) => state === 'retrying') === true ? turn.id : undefined
     })
   },

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import type { Althing } from 'althing'
 import { eventually } from '../../processes/support/eventually.ts'
-import { century, type Scenario, withSetting } from './scenario.ts'
+import { century, type Scenario } from './scenario.ts'
 
 /** Turns a text into a number, and so refuses its own result. */
 const schema = {
@@ -30,13 +30,12 @@ const planOf = ({ workflows }: Althing, hasTax: boolean) =>
 
 /** A run with a converted input, whose guard has turned true in its second round. */
 export const deployedGuard: Scenario = {
-  since: '0.7.0',
-  async begin(althing, release) {
-    const client = withSetting(althing, release, '0.7')
-    const first = planOf(client, false)
+  since: '0.7',
+  async begin(althing) {
+    const first = planOf(althing, false)
     await first.start('500' as never, { id: 'größe' })
     await eventually('the first month', () => first.state('größe'))
-    const plan = planOf(client, true)
+    const plan = planOf(althing, true)
     await plan.signal('größe', 'due')
     await eventually('the second month', async () => (await plan.state('größe')) === 2)
     await plan.close()

@@ -9,14 +9,13 @@ async function hostPatients({ actors }: Althing) {
   const patients = actors.open('patients', { partitions: 1, state: {}, keepKeysFor: century, methods })
   await patients.host()
   return {
-    say: (id: string, text: string) => patients.call(id, 'say', text, { key: '1', timeoutMs: 60_000 }),
+    say: (id: string, text: string) => patients.call(id, 'say', text, { key: '1', timeout: '1m' }),
     erase: (id: string) => patients.destroy(id, { erase: true }),
   }
 }
 
 /** An erased stream, an erased result, and the index that finds a result to erase. */
 export const erasure: Scenario = {
-  since: '0.4.0',
   async begin(althing) {
     const { say, erase } = await hostPatients(althing)
     for (const id of ['ada', 'bob']) await say(id, 'old')

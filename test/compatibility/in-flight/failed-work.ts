@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Althing } from 'althing'
-import { century, type Scenario, withSetting } from './scenario.ts'
+import { century, type Scenario } from './scenario.ts'
 
 function define({ workflows }: Althing, charge: () => unknown) {
   return workflows.open(
@@ -20,9 +20,9 @@ function define({ workflows }: Althing, charge: () => unknown) {
 
 /** A refusal that was caught past the point of no return, and an update that its caller has withdrawn. */
 export const failedWork: Scenario = {
-  since: '0.7.0',
+  since: '0.7',
   async begin(althing, release) {
-    const runs = define(withSetting(althing, release, '0.7'), () => {
+    const runs = define(althing, () => {
       throw release.main.reject('the card was declined')
     })
     await runs.start(undefined, { id: 'größe' })

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import type { Althing } from 'althing'
 import type * as Binding from 'althing/langgraph'
-import { century, type Scenario, withSetting } from './scenario.ts'
+import { century, type Scenario } from './scenario.ts'
 
 const thread = { configurable: { thread_id: 'größe/1' } }
 
@@ -25,9 +25,9 @@ async function graphOf(althing: Althing, { AlthingSaver, durableGraph }: typeof 
 
 /** A thread of `althing/langgraph` that waits at an interrupt, with a finished tool and a message that is stored in pieces. */
 export const openGraph: Scenario = {
-  since: '0.7.0',
-  async begin(recorder, release) {
-    const chat = await graphOf(withSetting(recorder, release, '0.7'), await release.loadLangGraph(), [])
+  since: '0.6',
+  async begin(althing, release) {
+    const chat = await graphOf(althing, await release.loadLangGraph(), [])
     const tool_calls = ['look', 'ask'].map((name) => ({ id: name, name, args: {} }))
     await chat.invoke(
       { messages: ['é'.repeat(140_000), { role: 'assistant', content: '', tool_calls }] },

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict'
 import type { Althing, WorkflowContext } from 'althing'
 import { eventually } from '../../processes/support/eventually.ts'
-import { century, type Scenario, withSetting } from './scenario.ts'
+import { century, type Scenario } from './scenario.ts'
 
 const name = 'kept types'
 const frozen = () => ({ map: new Map([[new Date(1), new Set([7n, 2n ** 64n, 'größe'])]]), count: -1n })
 const value = () => ({ ...frozen(), vector: Float32Array.of(0.5), none: new Set() })
 const large = 'é'.repeat(600_000)
-const call = { timeoutMs: 60_000 }
+const call = { timeout: '1m' } as const
 
 const searching = (search: () => unknown) => async (workflow: WorkflowContext, input: unknown) => {
   const hits = await workflow.step('search', search)
@@ -33,9 +33,8 @@ async function hostRows({ actors }: Althing, answer: string) {
 }
 
 export const keptTypes: Scenario = {
-  since: '0.6.0',
-  async begin(recorder, release) {
-    const althing = withSetting(recorder, release, '0.6')
+  since: '0.6',
+  async begin(althing) {
     await althing.store.put(name, value())
     await althing.queues.open(name).add(value())
     const flow = althing.workflows.open(name, searching(value))

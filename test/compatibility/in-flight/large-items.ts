@@ -5,7 +5,7 @@ import { eventually } from '../../processes/support/eventually.ts'
 import { century, type Scenario } from './scenario.ts'
 
 const large = 'é'.repeat(600_000)
-const call = { timeoutMs: 60_000 }
+const call = { timeout: '1m' } as const
 
 const openPages = ({ actors }: Althing) =>
   actors.open('large items', {
@@ -22,7 +22,6 @@ const openPages = ({ actors }: Althing) =>
   })
 
 export const largeItemsAndTellKeys: Scenario = {
-  since: '0.7.0',
   async begin(althing) {
     const pages = openPages(althing)
     const host = await pages.host()

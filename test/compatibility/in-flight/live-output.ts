@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { eventually } from '../../processes/support/eventually.ts'
-import { awkwardKeys, type Scenario, withSetting } from './scenario.ts'
+import { awkwardKeys, type Scenario } from './scenario.ts'
 
 const retained = { retention: '1h' } as const
 /** Large enough that the older ones leave the stream's head for pages of their own. */
@@ -41,7 +41,6 @@ export const liveOutput: Scenario<string> = {
 }
 
 export const liveParts: Scenario = {
-  since: '0.4.0',
   async begin({ bus }) {
     for (const append of ['plan', 'search'])
       await bus.live('parts', retained).produce({}, (output) => output.write(`old ${append}`), { append })
@@ -58,9 +57,8 @@ const deltas = awkwardKeys.map((key) => ({ type: 'text-delta', id: 't', delta: k
 
 /** The first part becomes a page of groups, and the second stays in the head. */
 export const liveDeltas: Scenario = {
-  since: '0.7.0',
-  async begin(recorder, release) {
-    const live = withSetting(recorder, release, '0.7').bus.live<object>('deltas', retained)
+  async begin({ bus }) {
+    const live = bus.live<object>('deltas', retained)
     for (const append of ['first', 'second'])
       await live.produce({}, ({ write }) => deltas.forEach(write), { append })
   },

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import type { Althing } from 'althing'
 import { eventually } from '../../processes/support/eventually.ts'
-import { century, type Scenario, withSetting } from './scenario.ts'
+import { century, type Scenario } from './scenario.ts'
 
 /** Its second period meets an outage. */
 const subscriptionOf = ({ workflows }: Althing, isDown: boolean) =>
@@ -20,9 +20,9 @@ const subscriptionOf = ({ workflows }: Althing, isDown: boolean) =>
 
 /** A run that is parked by an outage, and its earlier period. The note is the key of the failing step. */
 export const longRuns: Scenario<string> = {
-  since: '0.7.0',
-  async begin(althing, release) {
-    const subscription = subscriptionOf(withSetting(althing, release, '0.7'), true)
+  since: '0.7',
+  async begin(althing) {
+    const subscription = subscriptionOf(althing, true)
     await subscription.start(1, { id: 'größe' })
     const parked = await eventually('it is parked', async () => (await subscription.status('größe')).parked)
     await subscription.close()

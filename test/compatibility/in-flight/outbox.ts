@@ -30,24 +30,23 @@ export const outboxIn = (pool: pg.Pool): Scenario => ({
 
 /** An undelivered signal from a SQL transaction, and an ended workflow with a SQL step. */
 export const sqlWorkflowsIn = (pool: pg.Pool): Scenario => ({
-  since: '0.4.0',
   async begin({ workflows }, release) {
     const database = release.transactions.postgres(pool)
     const run = { id: '1', keepFor: century } as const
     await workflows
-      .saga('booked', (saga) => saga.transaction('book', database, () => 'private'))
+      .open('booked', (workflow) => workflow.transaction('book', database, () => 'private'))
       .run(null, run)
-    const order = workflows.saga('signalled')
+    const order = workflows.open('signalled')
     await order.start(null, run)
     await database.transaction((transaction) => order.signal('1', 'paid', 30, { transaction }))
   },
   async resume({ workflows }) {
     assert.equal(
-      await workflows.saga('signalled', async (saga) => await saga.waitFor('paid')).result('1'),
+      await workflows.open('signalled', async (workflow) => await workflow.waitFor('paid')).result('1'),
       30,
     )
-    await assert.rejects(workflows.saga('booked').erase('1'), /SQL step/)
-    await workflows.saga('booked').erase('1', { databases: [postgres(pool)] })
+    await assert.rejects(workflows.open('booked').erase('1'), /SQL step/)
+    await workflows.open('booked').erase('1', { databases: [postgres(pool)] })
     assert.equal((await pool.query('select from public.althing_steps where result is not null')).rowCount, 0)
   },
 })

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import type { Althing } from 'althing'
-import { century, type Scenario, withSetting } from './scenario.ts'
+import { century, type Scenario, secondClient } from './scenario.ts'
 
 function define({ workflows, queues }: Althing, render: () => Promise<string>) {
   const jobs = queues.open<null, string>('overruns', { attempts: 1, keepFor: century })
@@ -13,9 +13,9 @@ function define({ workflows, queues }: Althing, render: () => Promise<string>) {
 
 /** A step and a job that have outlasted one call of `work()`. */
 export const overruns: Scenario = {
-  since: '0.7.0',
+  since: '0.7',
   async begin(althing, release) {
-    const client = withSetting(althing, release, '0.7', { serverless: true })
+    const client = secondClient(althing, release, { serverless: true })
     const { jobs, runs } = define(client, () => new Promise(() => {}))
     await runs.start(undefined, { id: 'größe' })
     await jobs.add(null, { id: 'größe' })

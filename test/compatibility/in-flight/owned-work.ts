@@ -25,7 +25,6 @@ async function hostOwners({ actors, workflows, queues }: Althing) {
 
 /** An actor's open workflow and job, and an ending that waits for its hook. */
 export const ownedWork: Scenario = {
-  since: '0.5.0',
   async begin(althing) {
     const { jobs, owners } = await hostOwners(althing)
     await owners.call('7', 'start', undefined, { timeout: '1m' })

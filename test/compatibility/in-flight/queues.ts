@@ -53,16 +53,18 @@ export const pausedJobsWithKeys: Scenario = {
   },
 }
 
-const keptResults = { results: { for: century } } as const
+const keptResults = { keepFor: century } as const
 
 export const endedJobs: Scenario = {
-  async begin({ queues }) {
-    const queue = queues.open<string>('ended', keptResults)
+  async begin({ queues }, { version }) {
+    // Under its older settings, release 0.7 knows `keepFor` only by this name.
+    const options: object = version === '0.7.0' ? { results: { for: century } } : keptResults
+    const queue = queues.open<string>('ended', options)
     queue.process(({ id }) => (id === 'done' ? { größe: 42 } : Promise.reject(new Error('no paper'))))
     await (await queue.add('card', { id: 'done' })).result()
     const dead = await queue.add('letter', { id: 'dead', attempts: 2, backoff: { first: '1ms' } })
     await assert.rejects(dead.result())
-    await queue.add('parcel', { id: 'retrying', backoff: { first: century, most: century } })
+    await queue.add('parcel', { id: 'retrying', backoff: { first: century, max: century } })
     await eventually('a failure', async () => (await queues.overview.job('ended', 'retrying')).failure)
   },
   async resume({ queues }) {

@@ -1,8 +1,7 @@
-// What only a program with `compatibility: '0.5'` stores.
 import assert from 'node:assert/strict'
 import type { WorkflowContext } from 'althing'
 import { eventually } from '../../processes/support/eventually.ts'
-import { century, type Scenario, withSetting } from './scenario.ts'
+import { century, type Scenario } from './scenario.ts'
 
 const value = { at: new Date(1), bytes: Buffer.from([0, 255]) }
 
@@ -13,11 +12,11 @@ const charging = (charge: () => void) => async (workflow: WorkflowContext, input
 }
 
 export const overdueStep: Scenario = {
-  since: '0.5.0',
+  since: '0.5',
   isInterrupted: true,
-  async begin(althing, release) {
+  async begin({ workflows }) {
     const body = charging(() => assert.fail('down'))
-    const flow = withSetting(althing, release).workflows.open('overdue', body)
+    const flow = workflows.open('overdue', body)
     await flow.start(value, { id: '1', keepFor: century })
     await eventually('it is parked', async () => (await flow.status('1')).parked !== undefined)
   },
@@ -32,10 +31,10 @@ export const overdueStep: Scenario = {
 
 /** A worker that sizes its claims records the start of a last attempt. */
 export const startedLastAttempt: Scenario = {
-  since: '0.5.0',
+  since: '0.5',
   isInterrupted: true,
-  async begin(althing, release) {
-    const queue = withSetting(althing, release).queues.open('last attempt')
+  async begin({ queues }) {
+    const queue = queues.open('last attempt')
     await queue.add(1, { attempts: 1 })
     await new Promise((started) => queue.process(() => new Promise(started)))
   },

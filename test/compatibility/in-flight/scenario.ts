@@ -1,4 +1,4 @@
-import type { Althing } from 'althing'
+import type { Althing, OpenOptions } from 'althing'
 import type { Release } from '../release.ts'
 
 /**
@@ -6,8 +6,10 @@ import type { Release } from '../release.ts'
  * keep fitting them: to record something else, add a scenario.
  */
 export interface Scenario<Notes = void> {
-  /** The first version that can begin it. */
+  /** The first release whose behaviour it needs. Release 0.7 can behave as each earlier one: see `record-settings.ts`. */
   readonly since?: string
+  /** The last release whose behaviour allows it. */
+  readonly until?: string
   /** The data is copied while the writer is still open, as after a crash. By default the writer closes first. */
   readonly isInterrupted?: boolean
   /** Runs on the recorded release. Its result is stored as JSON, and passed to `resume`. */
@@ -29,10 +31,12 @@ export function neverAgain(): never {
 
 const accept = ['durable', 'lease-survives-failover', 'server-time'] as const
 
-/** A client with a `compatibility` setting. It shares the recorder's store, so it stays open. */
-export const withSetting = (
+/**
+ * A second client on the recorder's store, so it stays open. Unlike a client from `open`, it does not tie its leases to
+ * its process: a later process cannot prove it dead, and finds its locks still held.
+ */
+export const secondClient = (
   { raw, world }: Althing,
   { main }: Release,
-  compatibility: '0.5' | '0.6' | '0.7' = '0.5',
-  more: { readonly serverless?: true } = {},
-): Althing => new main.Althing(raw, world, { accept, compatibility, ...more })
+  options: Pick<OpenOptions, 'serverless' | 'configKeys'> = {},
+): Althing => new main.Althing(raw, world, { accept, ...options })

@@ -1,16 +1,18 @@
 import { diariesIn, dueTimer } from './actors.ts'
-import { openChatTurn, openTurn } from './agent-turns.ts'
+import { lateTool, openChatTurn, openTurn } from './agent-turns.ts'
 import { keptDates } from './dates.ts'
 import { deployedGuard } from './deploys.ts'
 import { erasure } from './erasure.ts'
 import { failedWork } from './failed-work.ts'
 import { openGraph } from './graph-threads.ts'
+import * as interruptedWork from './interrupted-work.ts'
 import { keptTypes } from './kept-types.ts'
 import { liveDeltas, liveOutput, liveParts } from './live-output.ts'
 import { largeItemsAndTellKeys } from './large-items.ts'
 import { longRuns } from './long-runs.ts'
 import { ownedWork } from './owned-work.ts'
 import * as queues from './queues.ts'
+import * as replays from './replays.ts'
 import * as safeDefaults from './safe-defaults.ts'
 import type { Scenario } from './scenario.ts'
 import { overduePeriods, scheduledChild, scheduledStarts } from './scheduled-starts.ts'
@@ -29,7 +31,9 @@ export type Scenarios = Readonly<Record<string, Scenario<unknown>>>
 
 /** These run on every engine. `contents.ts` has the coordination blocks. */
 export const scenarios: Scenarios = {
+  ...interruptedWork,
   ...queues,
+  ...replays,
   ...safeDefaults,
   ...sessions,
   ...state,
@@ -45,6 +49,7 @@ export const scenarios: Scenarios = {
   failedWork,
   keptDates,
   keptTypes,
+  lateTool,
   liveDeltas,
   largeItemsAndTellKeys,
   liveOutput,

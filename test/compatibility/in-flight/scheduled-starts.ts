@@ -46,7 +46,7 @@ async function resume({ workflows }: Althing): Promise<void> {
     ['high', 'plain', 'low'],
   )
   const run = await eventually('the schedule starts a run', async () =>
-    (await workflows.search({ name, tags: ['repeated'] })).transactions.at(0),
+    (await workflows.search({ name, tags: ['repeated'] })).runs.at(0),
   )
   assert.deepEqual([await renewal.result(run.id), run.priority], ['repeated', 2])
   assert.deepEqual(
@@ -58,11 +58,10 @@ async function resume({ workflows }: Althing): Promise<void> {
   assert.deepEqual([dueMs, priority, key, parked, steps], [far.getTime(), 3, 'größe', undefined, []])
 }
 
-export const scheduledStarts: Scenario = { since: '0.6.0', begin, resume }
+export const scheduledStarts: Scenario = { begin, resume }
 
 /** A schedule that catches up. Its first period was overdue when the price changed, so that one is stored as a job. */
 export const overduePeriods: Scenario<number> = {
-  since: '0.6.0',
   async begin({ workflows }) {
     const rent = workflows.open('rent', undefined, { keepFor: century })
     const rule = { missed: 'run-all', maxMissed: 2, standalone: true } as const
@@ -84,7 +83,6 @@ export const overduePeriods: Scenario<number> = {
 
 /** A scheduled run and its child, which are both marked as scheduled. The notes are the run's id and the key of the child's step. */
 export const scheduledChild: Scenario<{ id: string; key: string }> = {
-  since: '0.6.0',
   async begin({ workflows }) {
     const keys = new Map<string, string>()
     const { payroll } = openPayroll(workflows, keys)

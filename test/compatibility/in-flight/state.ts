@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import type { Althing } from 'althing'
 import { eventually } from '../../processes/support/eventually.ts'
-import { awkwardKeys, century, type Scenario } from './scenario.ts'
+import { awkwardKeys, century, type Scenario, secondClient } from './scenario.ts'
 
 const values = ['Þingvellir 🦊', '7', 7, -1.5, null, { 10: [true], größe: {} }]
 
@@ -45,7 +45,7 @@ export const actors: Scenario<number> = {
   async resume(althing, token) {
     const accounts = await hostAccounts(althing)
     for (const [i, id] of awkwardKeys.entries())
-      assert.equal(await accounts.call(id, 'deposit', 10, { timeoutMs: 60_000 }), 110 + i)
+      assert.equal(await accounts.call(id, 'deposit', 10, { timeout: '1m' }), 110 + i)
     assert.ok((await accounts.call('7', 'token')) > token)
   },
 }
@@ -146,7 +146,8 @@ export const tasks: Scenario = {
 
 export const barrier: Scenario = {
   isInterrupted: true,
-  async begin({ barriers, raw }) {
+  async begin(althing, release) {
+    const { barriers, raw } = secondClient(althing, release)
     barriers.wait('kick-off', { parties: 2, ttl: '1h', waitTimeout: '1h' }).catch(() => {})
     await eventually('the party waits', async () =>
       (await raw.leases()).some(({ keys }) => keys.some((key) => key.includes('kick-off'))),

@@ -1,14 +1,13 @@
 import assert from 'node:assert/strict'
 import { eventually } from '../../processes/support/eventually.ts'
-import { century, type Scenario, withSetting } from './scenario.ts'
+import { century, type Scenario } from './scenario.ts'
 
 const payouts = { name: 'payouts', every: '1s', missed: 'run-all' } as const
 
 /** A cron schedule that was paused while it caught up. The notes are the times that still waited. */
 export const pausedCatchUp: Scenario<number[]> = {
-  since: '0.6.0',
-  async begin(recorder, release) {
-    const { cron } = withSetting(recorder, release, '0.6')
+  since: '0.6',
+  async begin({ cron }) {
     await (await cron.schedule({ ...payouts, run() {} })).stop()
     const stoppedMs = Date.now()
     await eventually('three runs are missed', async () => Date.now() > stoppedMs + 3_500 || undefined)
@@ -36,8 +35,8 @@ export const pausedCatchUp: Scenario<number[]> = {
 
 /** An agent's turn that was stopped during a tool call. Its model call is marked as having no effect. */
 export const stoppedTool: Scenario = {
-  since: '0.6.0',
-  async begin(recorder, release) {
+  since: '0.6',
+  async begin({ workflows }, release) {
     const { durable } = await release.loadAi()
     const { generateText, jsonSchema, tool } = await import('ai')
     const { MockLanguageModelV4 } = await import('ai/test')
@@ -55,7 +54,7 @@ export const stoppedTool: Scenario = {
       execute: (): Promise<string> => Promise.reject(new Error('socket hang up')),
     })
     const toolSteps = { pay: { backoff: { first: '1h' }, retryFor: '1d' } } as const
-    const turns = withSetting(recorder, release, '0.6').workflows.open(
+    const turns = workflows.open(
       'stopped-turn',
       async (workflow) =>
         void (await generateText({

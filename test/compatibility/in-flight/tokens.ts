@@ -17,7 +17,6 @@ const approvalOf = ({ workflows }: Althing) =>
 
 /** Two runs of one key that have given up their turns. One has an unread answer, and the other an open token. */
 export const tokensAndTurns: Scenario<readonly [answered: string, open: string]> = {
-  since: '0.6.0',
   async begin(althing) {
     const approval = approvalOf(althing)
     const tokenOf = async (id: string): Promise<string> => {

@@ -10,14 +10,14 @@ import { awkwardKeys, century, type Scenario } from './scenario.ts'
 function messagesOf<Data>({ topics }: Althing, name: string, count = 0) {
   return eventually(`${count} messages in ${name}`, async () => {
     const messages = []
-    for await (const message of topics.topic<Data>(name).read({ until: 'end' })) messages.push(message)
+    for await (const message of topics.open<Data>(name).read({ until: 'end' })) messages.push(message)
     return messages.length >= count && messages
   })
 }
 
 export const partitionedTopic: Scenario<readonly { key: string; partition: number; offset?: number }[]> = {
   async begin({ topics }) {
-    const topic = topics.topic('partitioned', {
+    const topic = topics.open('partitioned', {
       partitions: 3,
       compression: 'gzip',
       retention: { time: century },
@@ -35,14 +35,14 @@ export const partitionedTopic: Scenario<readonly { key: string; partition: numbe
     for (const { key, partition, offset } of positions) {
       const found = messages.find((each) => each.partition === partition && each.offset === offset)
       assert.deepEqual([found?.key, found?.data, found?.headers['from']], [key, { key }, 'Þór'])
-      assert.equal((await althing.topics.topic('partitioned').publish(null, { key })).partition, partition)
+      assert.equal((await althing.topics.open('partitioned').publish(null, { key })).partition, partition)
     }
   },
 }
 
 export const consumerGroup: Scenario = {
   async begin({ topics }) {
-    const topic = topics.topic<number>('consumed')
+    const topic = topics.open<number>('consumed')
     for (let n = 0; n < 6; n++) await topic.publish(n)
     await topic.trim({ offsets: { 0: 1 } })
     const consumer = topic.consume('billing', { commit: 'manual' })
@@ -53,7 +53,7 @@ export const consumerGroup: Scenario = {
   },
   async resume(althing) {
     assert.equal((await messagesOf(althing, 'consumed'))[0]?.offset, 1)
-    const topic = althing.topics.topic<number>('consumed')
+    const topic = althing.topics.open<number>('consumed')
     assert.equal((await topic.publish(6)).offset, 6)
     const consumed = []
     for await (const { data } of topic.consume('billing')) {
@@ -76,10 +76,10 @@ const clicksAt = (atMs: number) => pages.map((page) => ({ data: { page, atMs } }
 function countClicks({ streams, topics }: Althing) {
   const pipeline = (flow: Flow): void => {
     const byPage = flow
-      .from(topics.topic<Click>('clicks'), { time: ({ atMs }) => atMs })
+      .from(topics.open<Click>('clicks'), { time: ({ atMs }) => atMs })
       .keyBy(({ page }) => page)
-    byPage.aggregate('total', count).to(topics.topic('totals'))
-    byPage.window('minute', { size: '1m' }, count).to(topics.topic('minutes'))
+    byPage.aggregate('total', count).to(topics.open('totals'))
+    byPage.window('minute', { size: '1m' }, count).to(topics.open('minutes'))
   }
   // Redis and NATS need `delivery`. The built-in logs ignore it.
   return streams.run('clicks', pipeline, { partitions: 2, commitEvery: '10ms', delivery: 'at-least-once' })
@@ -87,7 +87,7 @@ function countClicks({ streams, topics }: Althing) {
 
 export const streamJob: Scenario = {
   async begin(althing) {
-    await althing.topics.topic<Click>('clicks').publishMany(clicksAt(1_000))
+    await althing.topics.open<Click>('clicks').publishMany(clicksAt(1_000))
     const job = await countClicks(althing)
     for (const page of pages)
       for (const operator of ['total', 'minute'])
@@ -96,12 +96,12 @@ export const streamJob: Scenario = {
           return Array.isArray(state) ? state.length > 0 : state
         })
     await job.close()
-    await althing.topics.topic<Click>('clicks').publishMany(clicksAt(2_000))
+    await althing.topics.open<Click>('clicks').publishMany(clicksAt(2_000))
   },
   async resume(althing) {
     for (const page of pages) assert.equal(await althing.streams.state('clicks', 'total', String(page)), 1)
     // These close the window that the recorded release left open.
-    await althing.topics.topic<Click>('clicks').publishMany(clicksAt(61_000))
+    await althing.topics.open<Click>('clicks').publishMany(clicksAt(61_000))
     const job = await countClicks(althing)
     const totals = await messagesOf<number>(althing, 'totals', 3 * pages.length)
     const minutes = await messagesOf<{ value: number }>(althing, 'minutes', pages.length)
@@ -147,7 +147,7 @@ export const eventStore: Scenario = {
 
 async function changePrice({ store, topics }: Althing, price: number): Promise<void> {
   await store.put('prices/größe', price)
-  await topics.topic('prices').describe()
+  await topics.open('prices').describe()
   topics.feed('prices', { prefix: 'prices/' })
   topics.sink('prices', { prefix: 'copy/' })
   await eventually('the sink writes', async () => (await store.get('copy/prices/größe'))?.value === price)

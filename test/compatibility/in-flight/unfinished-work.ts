@@ -4,7 +4,6 @@ import { century, type Scenario } from './scenario.ts'
 
 /** A debounced job that still waits. */
 export const debouncedJob: Scenario<string> = {
-  since: '0.6.0',
   async begin({ queues }) {
     const job = await queues.open('debounced').debounce('größe/7', 'old', { delay: century })
     return job.id
@@ -20,7 +19,6 @@ export const debouncedJob: Scenario<string> = {
 
 /** Two dead letters of a topic's group. The replay of the second has been requested. */
 export const topicDeadLetters: Scenario = {
-  since: '0.6.0',
   async begin({ topics }) {
     const topic = topics.open('dead-letters', {
       partitions: 1,

@@ -1,8 +1,8 @@
-// One workflow with a run in every state, begun with and without `compatibility: '0.5'`.
+// One workflow with a run in every state.
 import assert from 'node:assert/strict'
 import type { Althing } from 'althing'
 import { eventually } from '../../processes/support/eventually.ts'
-import { century, type Scenario, withSetting } from './scenario.ts'
+import { century, type Scenario } from './scenario.ts'
 
 /** A run's input is its id. The `old` writer fails the run `failed`, and has a bug that parks the run `parked`. */
 function claimsOf({ workflows }: Althing, name: string, writer: string, undone: unknown[] = []) {
@@ -75,8 +75,8 @@ async function expectFound({ workflows }: Althing, name: string): Promise<void> 
     terminated: ['terminated'],
   }
   for (const [state, found] of Object.entries(expected)) {
-    const { transactions } = await workflows.search({ name, state: state as keyof typeof expected })
-    assert.deepEqual({ [state]: transactions.map(({ id }) => id) }, { [state]: found })
+    const { runs } = await workflows.search({ name, state: state as keyof typeof expected })
+    assert.deepEqual({ [state]: runs.map(({ id }) => id) }, { [state]: found })
   }
   const claim = workflows.open(name)
   const { key, isQueued } = await claim.status('queued')
@@ -110,14 +110,15 @@ async function resume(althing: Althing, name: string): Promise<void> {
 }
 
 export const runsInEveryState: Scenario = {
-  since: '0.5.0',
+  since: '0.2',
   begin: (althing) => begin(althing, 'claim'),
   resume: (althing) => resume(althing, 'claim'),
 }
 
+/** The same, left by a crash. */
 export const runsWithSetting: Scenario = {
-  since: '0.5.0',
+  since: '0.5',
   isInterrupted: true,
-  begin: (althing, release) => begin(withSetting(althing, release), 'safe claim'),
+  begin: (althing) => begin(althing, 'safe claim'),
   resume: (althing) => resume(althing, 'safe claim'),
 }

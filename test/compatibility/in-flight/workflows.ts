@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import type { Althing } from 'althing'
-import { replaySaga } from 'althing/testing/sagas'
-import type { Saga, SagaHistory } from 'althing/transactions'
+import { replayWorkflow } from 'althing/testing/workflows'
+import type { WorkflowContext, WorkflowHistory } from 'althing/workflows'
 import { eventually } from '../../processes/support/eventually.ts'
 import { awkwardKeys, century, type Scenario } from './scenario.ts'
 
@@ -9,32 +9,36 @@ import { awkwardKeys, century, type Scenario } from './scenario.ts'
 const steps = 40
 
 /** Results name the `writer`, so they show which release ran each step. */
-const cartOf = (writer: string) => async (saga: Saga, run: number) => {
-  if (run === 1) return await saga.continueAsNew(2)
-  const replayed = [saga.patched('vat'), saga.uuid(), saga.random(), saga.now()]
+const cartOf = (writer: string) => async (workflow: WorkflowContext, run: number) => {
+  if (run === 1) return await workflow.continueAsNew(2)
+  const replayed = [workflow.patched('vat'), workflow.uuid(), workflow.random(), workflow.now()]
   const writers: string[] = []
-  for (let i = 0; i < steps; i++) writers.push(await saga.step('count', () => writer))
-  await saga.transaction('deposit', async (data) =>
+  for (let i = 0; i < steps; i++) writers.push(await workflow.step('count', () => writer))
+  await workflow.transaction('deposit', async (data) =>
     data.put('cart/deposits', ((await data.get<number>('cart/deposits')) ?? 0) + 1),
   )
-  const items = [await saga.waitFor('add')]
-  saga.setState(replayed)
-  const { name } = await saga.race({ paid: saga.waitFor('pay'), expired: saga.sleep('expiry', century) })
-  while (items.at(-1) !== 'last') items.push(await saga.waitFor('add'))
+  const items = [await workflow.waitFor('add')]
+  workflow.setState(replayed)
+  const { name } = await workflow.race({
+    paid: workflow.waitFor('pay'),
+    expired: workflow.sleep('expiry', century),
+  })
+  while (items.at(-1) !== 'last') items.push(await workflow.waitFor('add'))
   return { replayed, writers, name, items }
 }
 
-export const queuedSignals: Scenario<{ readonly replayed: unknown; readonly history: SagaHistory }> = {
-  async begin({ transactions }) {
-    const cart = transactions.saga('cart', cartOf('old'))
+export const queuedSignals: Scenario<{ readonly replayed: unknown; readonly history: WorkflowHistory }> = {
+  since: '0.2',
+  async begin({ workflows }) {
+    const cart = workflows.open('cart', cartOf('old'))
     await cart.start(1, { id: 'größe', keepFor: century })
     for (const key of awkwardKeys) await cart.signal('größe', 'add', key, { key })
     const replayed = await eventually('the cart waits for payment', () => cart.state('größe'))
     return { replayed, history: await cart.history('größe') }
   },
-  async resume({ transactions, store }, { replayed, history }) {
-    await replaySaga(cartOf('new'), history)
-    const cart = transactions.saga('cart', cartOf('new'))
+  async resume({ workflows, store }, { replayed, history }) {
+    await replayWorkflow(cartOf('new'), history)
+    const cart = workflows.open('cart', cartOf('new'))
     assert.deepEqual(await cart.state('größe'), replayed)
     assert.equal(await cart.signal('größe', 'add', 'duplicate', { key: '007' }), false)
     await cart.signal('größe', 'add', 'last')
@@ -49,29 +53,34 @@ export const queuedSignals: Scenario<{ readonly replayed: unknown; readonly hist
   },
 }
 
-function payrollSagas({ transactions }: Althing, writer: string, undone: unknown[] = []) {
-  const payment = transactions.saga('payment', async (saga) => {
-    const reserved = await saga.step('reserve', ({ key }) => ({ writer, key }), {
+function payrollsOf({ workflows }: Althing, writer: string, undone: unknown[] = []) {
+  const payment = workflows.open('payment', async (workflow) => {
+    const reserved = await workflow.step('reserve', ({ key }) => ({ writer, key }), {
       compensate: (result, { key, stepKey }) =>
-        void undone.push({ id: saga.id, hasStepKey: stepKey === result?.key, hasOwnKey: key !== stepKey }),
+        void undone.push({
+          id: workflow.id,
+          hasStepKey: stepKey === result?.key,
+          hasOwnKey: key !== stepKey,
+        }),
     })
-    saga.setState('reserved')
-    return `${reserved.writer} ${await saga.waitFor<number>('amount')}`
+    workflow.setState('reserved')
+    return `${reserved.writer} ${await workflow.waitFor<number>('amount')}`
   })
-  const payroll = transactions.saga('payroll', async (saga) => {
+  const payroll = workflows.open('payroll', async (workflow) => {
     const [first, second] = ['ann', 'bob'].map((name) =>
-      saga.child(name, payment, null, { id: `${saga.id}-${name}` }),
+      workflow.child(name, payment, null, { id: `${workflow.id}-${name}` }),
     )
     const paid = await first
-    saga.setState('half paid')
+    workflow.setState('half paid')
     return [paid, await second]
   })
   return { payment, payroll }
 }
 
 export const childWorkflows: Scenario = {
+  since: '0.2',
   async begin(althing) {
-    const { payment, payroll } = payrollSagas(althing, 'old')
+    const { payment, payroll } = payrollsOf(althing, 'old')
     for (const id of ['may', 'june']) {
       await payroll.start(null, { id, keepFor: century })
       for (const child of [`${id}-ann`, `${id}-bob`])
@@ -82,7 +91,7 @@ export const childWorkflows: Scenario = {
   },
   async resume(althing) {
     const undone: unknown[] = []
-    const { payment, payroll } = payrollSagas(althing, 'new', undone)
+    const { payment, payroll } = payrollsOf(althing, 'new', undone)
     await payment.signal('may-bob', 'amount', 2)
     assert.deepEqual(await payroll.result('may'), ['old 1', 'old 2'])
     await payroll.cancel('june')
@@ -94,11 +103,11 @@ export const childWorkflows: Scenario = {
 /** Above the 64 KiB that fit into a workflow's record. */
 const large = (word: string): string => `${word} 🦊 `.repeat(10_000)
 
-const reportOf = ({ transactions }: Althing, writer: string) =>
-  transactions.saga('report', async (saga, input: string) => {
-    const draft = await saga.step('draft', () => large(writer))
-    await (await saga.waitForUpdate('author')).reply(await saga.step('sign', () => writer))
-    await saga.waitFor('publish')
+const reportOf = ({ workflows }: Althing, writer: string) =>
+  workflows.open('report', async (workflow, input: string) => {
+    const draft = await workflow.step('draft', () => large(writer))
+    await (await workflow.waitForUpdate('author')).reply(await workflow.step('sign', () => writer))
+    await workflow.waitFor('publish')
     return input + draft
   })
 
@@ -134,7 +143,6 @@ const ticketOf = ({ workflows }: Althing, writer: string) =>
   )
 
 export const resumedAndQueued: Scenario = {
-  since: '0.5.0',
   async begin(althing) {
     const ticket = ticketOf(althing, 'old')
     for (const id of ['resumed', 'waiting', 'queued']) await ticket.start(null, { id, key: 'ada' })
