@@ -63,8 +63,8 @@ async function expectNoStart(url: string, clock: Clock, name: string): Promise<v
 }
 
 describe.each(Object.entries(frameworks))('%s', (_, start) => {
-  async function started(shedLoad?: boolean, compatibility?: '0.1') {
-    const althing = await open('memory:', { compatibility })
+  async function started(shedLoad?: boolean) {
+    const althing = await open('memory:')
     const handler = vi.fn(() => ({}))
     const server = await start({ althing, health: {}, shedLoad }, { get: handler, post: handler })
     onTestFinished(() => server.close().then(() => althing.close()))
@@ -78,7 +78,6 @@ describe.each(Object.entries(frameworks))('%s', (_, start) => {
     expect(handler).not.toHaveBeenCalled()
     expect((await fetch(`${url}/livez`)).status).toBe(200)
     expect((await fetch(`${(await started(false)).url}/route`)).status).toBe(200)
-    expect((await fetch(`${(await started(undefined, '0.1')).url}/route`)).status).toBe(200)
   })
 
   test('starts a waiting request with its body, unless the client has gone', async () => {

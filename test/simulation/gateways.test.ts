@@ -24,13 +24,9 @@ test('without `loadFactor`, instances that never fail gather the sessions of the
   expect(report.loadMax).toBeGreaterThan(2.6)
 })
 
-test.each(effort([3], [3, 4]))(
-  'a failing route ejects healthy instances only before 0.5, seed %i',
-  async (seed) => {
-    const options = { seed, hash: await createKeyHash(), nodes: 40, seconds: 20, hasFailingRoute: true }
-    expect(simulateGateways(options).violation).toContain('has been healthy')
-    const report = simulateGateways({ ...options, compatibility: '0.5' })
-    expect(report.violation).toBeUndefined()
-    expect(report.ejections).toBeGreaterThan(0)
-  },
-)
+test.each(effort([3], [3, 4]))('a failing route ejects no healthy instance, seed %i', async (seed) => {
+  const options = { seed, hash: await createKeyHash(), nodes: 40, seconds: 20, hasFailingRoute: true }
+  const report = simulateGateways(options)
+  expect(report.violation).toBeUndefined()
+  expect(report.ejections).toBeGreaterThan(0)
+})

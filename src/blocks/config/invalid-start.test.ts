@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { z } from 'zod'
-import { type App, eventually, overriding, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
+import { eventually, overriding, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import { ConfigService } from './config.ts'
 

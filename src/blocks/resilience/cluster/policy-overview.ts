@@ -27,7 +27,6 @@ import {
   type PolicyStatus,
   reportsPrefix,
   type LimitStatus,
-  type PolicyReport,
 } from './policy-report.ts'
 import { didYouMean, noSuchName } from '../../../core/contracts/no-such-name.ts'
 import { grouped } from '../../../core/base/grouped.ts'
