@@ -7,7 +7,6 @@ import type { World } from '../core/contracts/world.ts'
 import type { ResilienceService } from '../blocks/resilience/resilience-service.ts'
 import { type RequestStep, textReply, type Visit, type WebReply } from './visit.ts'
 import { healthOf } from '../core/contracts/store-health.ts'
-import { keeps } from '../core/contracts/compatibility.ts'
 
 export interface HealthRules<Native> {
   /** Decides whether a request may see why a health check fails. By default, none may. */
@@ -15,7 +14,7 @@ export interface HealthRules<Native> {
 }
 
 export interface HealthParts {
-  readonly world: Pick<World, 'clock' | 'compatibility'>
+  readonly world: Pick<World, 'clock'>
   readonly raw: Store
   readonly resilience: Pick<ResilienceService, 'views'>
 }
@@ -50,10 +49,7 @@ export class Health<Native> implements RequestStep<Native> {
 
   async #readiness({ native }: Visit<Native>, query: URLSearchParams): Promise<WebReply> {
     // All instances share the store. If they all left the load balancer, routes that need no store would fail too.
-    const isOptional = !keeps(this.#parts.world, 'shared-readiness')
-    const needsStore = isOptional
-      ? query.getAll('include').includes('store')
-      : !query.getAll('exclude').includes('store')
+    const needsStore = query.getAll('include').includes('store')
     const health = healthOf(this.#parts.raw)
     const problems: Record<string, string> = {}
     const storeProblem = needsStore
@@ -67,7 +63,7 @@ export class Health<Native> implements RequestStep<Native> {
       return textReply(status, isReady ? 'ok\n' : 'not ready\n', 'text/plain')
     // A dependency that fails is no reason to send requests elsewhere: the other instances have the same one.
     const breakers = Object.fromEntries(this.#parts.resilience.views.map(({ name, state }) => [name, state]))
-    const details = { isReady, problems, breakers, ...(isOptional && { store: health.state }) }
+    const details = { isReady, problems, breakers, store: health.state }
     return textReply(status, `${JSON.stringify(details)}\n`, 'application/json')
   }
 

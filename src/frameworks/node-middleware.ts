@@ -1,5 +1,4 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { keeps } from '../core/contracts/compatibility.ts'
 import { replaceResponse } from '../blocks/cache/http/response-capture.ts'
 import { replyEarly } from './early-reply.ts'
 import type { WebClient } from './request-admission.ts'
@@ -25,8 +24,6 @@ export function createNodeMiddleware<Native extends IncomingMessage = IncomingMe
 export function nodeMiddlewareOf<Native extends IncomingMessage>(
   guard: RequestGuard<Native>,
 ): NodeMiddleware<Native> {
-  const nameOf = keeps(guard.world, 'mount-ids') ? String : withoutIds
-
   async function handle(
     request: Native,
     response: ServerResponse,
@@ -39,7 +36,7 @@ export function nodeMiddlewareOf<Native extends IncomingMessage>(
     }
     // Another limit may have said something in the same fields already.
     for (const [name, value] of Object.entries(admission.headers)) response.appendHeader(name, value)
-    endWith(response, admission, () => routeOf(request, response.statusCode >= 400, nameOf))
+    endWith(response, admission, () => routeOf(request, response.statusCode >= 400))
     admission.run(
       () => next(),
       (reply) => {
@@ -75,13 +72,13 @@ export function webClientOf(response: ServerResponse): WebClient {
 }
 
 /** As Express tells it, once its handler has been found. */
-function routeOf(request: ExpressRequest, hasFailed: boolean, nameOf: typeof withoutIds): string | undefined {
+function routeOf(request: ExpressRequest, hasFailed: boolean): string | undefined {
   const { baseUrl = '', url = '', route } = request
   if (typeof route?.path !== 'string')
-    return route === undefined ? undefined : nameOf(baseUrl) + String(route.path)
+    return route === undefined ? undefined : withoutIds(baseUrl) + String(route.path)
   // Express clears `baseUrl` when an error leaves its router.
   const mount = hasFailed && !/[*?{(]/.test(route.path) ? mountOf(baseUrl + url, route.path) : baseUrl
-  return mount === '' ? route.path : nameOf(mount) + route.path
+  return mount === '' ? route.path : withoutIds(mount) + route.path
 }
 
 function mountOf(url: string, route: string): string {

@@ -8,8 +8,8 @@ import { frameworks, listening, type WebServer } from './web-servers.test-suppor
 
 const outage = new AlthingError('unavailable', 'the store postgres://db is unavailable', { outcome: 'none' })
 
-async function opened(compatibility: '0.5' | '0.6') {
-  const althing = await open('memory:', { compatibility })
+async function opened() {
+  const althing = await open('memory:')
   onTestFinished(() => althing.close())
   return althing
 }
@@ -28,12 +28,8 @@ describe.each(Object.entries(frameworks))('%s', (_, start) => {
   test('answers 503 with Retry-After to an outage or overload, and 500 to other errors', async () => {
     let error: Error = outage
     const routes = { get: () => Promise.reject(error), post() {} }
-    const ask = await asking(start({ althing: await opened('0.6') }, routes))
-    const askOlder = await asking(start({ althing: await opened('0.5') }, routes))
-    expect([await ask(), await askOlder()]).toEqual([
-      [503, '1'],
-      [500, null],
-    ])
+    const ask = await asking(start({ althing: await opened() }, routes))
+    expect(await ask()).toEqual([503, '1'])
     error = new AlthingError('overloaded', 'too many', { details: { retryAfterMs: 2_500 } })
     expect(await ask()).toEqual([503, '3'])
     for (error of [new Error('a bug'), new AlthingError('conflict', 'taken')])
@@ -42,7 +38,7 @@ describe.each(Object.entries(frameworks))('%s', (_, start) => {
 })
 
 test("in Express, the app's own error handler decides, unless the outage handler comes first", async () => {
-  const althing = await opened('0.6')
+  const althing = await opened()
   const own: ErrorRequestHandler = (_error, _request, response, _next) => void response.sendStatus(418)
   const answerWith = async (...handlers: ErrorRequestHandler[]) => {
     const inner = express().use(createMiddleware({ althing }))
@@ -53,15 +49,12 @@ test("in Express, the app's own error handler decides, unless the outage handler
   expect(await answerWith(createOutageHandler({ althing }), own)).toEqual([503, '1'])
 })
 
-test.each([
-  ['0.5', [503, 200, 503]],
-  ['0.6', [200, 200, 503]],
-] as const)('under %s, readiness without the store', async (compatibility, statuses) => {
-  const { raw, world, resilience } = await opened(compatibility)
+test('readiness needs the store only on request', async () => {
+  const { raw, world, resilience } = await opened()
   const althing = { world, resilience, raw: decorated(raw, { range: () => Promise.reject(outage) }) }
   const ask = await asking(listening(createServer(express().use(createMiddleware({ althing, health: {} })))))
   const answers = await Promise.all(
     ['', '?exclude=store', '?include=store'].map((query) => ask(`/readyz${query}`)),
   )
-  expect(answers.map(([status]) => status)).toEqual(statuses)
+  expect(answers.map(([status]) => status)).toEqual([200, 200, 503])
 })

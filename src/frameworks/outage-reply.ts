@@ -1,15 +1,12 @@
-import { keeps } from '../core/contracts/compatibility.ts'
 import { AlthingError, isAlthingError } from '../core/contracts/errors.ts'
 import { retryAfterMsOf } from '../core/contracts/retry-after.ts'
-import type { World } from '../core/contracts/world.ts'
 import { errorReply, type WebReply } from './visit.ts'
 
 const codes = ['unavailable', 'timeout', 'overloaded', 'no-space']
 
 /** The 503 for a handler that an outage or overload has failed. The error's own message names servers, so clients get another. */
-export function outageReply(world: Pick<World, 'compatibility'>, error: unknown): WebReply | undefined {
-  if (!isAlthingError(error) || !codes.includes(error.code) || keeps(world, 'outage-replies'))
-    return undefined
+export function outageReply(error: unknown): WebReply | undefined {
+  if (!isAlthingError(error) || !codes.includes(error.code)) return undefined
   // The handler may have done something before the call that failed.
   const shown = new AlthingError(error.code, 'the service is unavailable; retry later', {
     outcome: 'unknown',

@@ -1,4 +1,3 @@
-import { keeps } from '../core/contracts/compatibility.ts'
 import { assertKnownOptions } from '../core/contracts/known-options.ts'
 import { createDeferred, type Deferred } from '../core/base/deferred.ts'
 import type { Duration } from '../core/base/duration.ts'
@@ -27,7 +26,7 @@ export interface MiddlewareOptions<Native> extends DeadlineRules {
    * Default: none.
    */
   readonly trustedProxies?: readonly string[]
-  /** Responds with 503 under sustained overload. Default true, or false with `compatibility: '0.1'`. */
+  /** Responds with 503 under sustained overload. Default true. */
   readonly shedLoad?: boolean
   /**
    * Whether work that outlives a request keeps its deadline and trace. Before Node.js 24, false makes
@@ -69,9 +68,8 @@ export class RequestGuard<Native> {
   /** Throws `invalid-argument`. */
   constructor(options: MiddlewareOptions<Native>) {
     assertKnownOptions(options, middlewareOptionNames)
-    const { althing, limit, health, trustedProxies = [], keepScope = true } = options
+    const { althing, limit, health, trustedProxies = [], shedLoad = true, keepScope = true } = options
     if (althing?.world === undefined) throw invalidArgument('althing', althing, 'the result of `open()`')
-    const { shedLoad = !keeps(althing.world, 'shed-load') } = options
     if (typeof shedLoad !== 'boolean') throw invalidArgument('shedLoad', shedLoad, 'true or false')
     if (typeof keepScope !== 'boolean') throw invalidArgument('keepScope', keepScope, 'true or false')
     const isDraining = (): boolean => this.#isDraining || althing.isLeaving === true

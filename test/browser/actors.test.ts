@@ -16,7 +16,7 @@ test('an operator finds an actor with its host and parts, and learns when no pro
     methods: { add: (self, item: string) => self.set('items', [...self.state.items, item]) },
   })
   const host = await carts.host()
-  await carts.call('eu/李', 'add', '<b>tea</b>', { timeoutMs: 60_000 })
+  await carts.call('eu/李', 'add', '<b>tea</b>', { timeout: 60_000 })
   await page.goto(`${cluster.consoleOf(1)}#/versions`)
   for (const hasText of ['node 1', 'actors shop carts'])
     await page.locator('[data-test=versions] tr', { hasText }).getByText(version, { exact: true }).waitFor()
@@ -48,7 +48,7 @@ test('an operator replays and drops dead letters, and destroys an actor', async 
   let isDown = true
   const chats = althing.actors.open('chats', {
     state: {},
-    retry: { attempts: 1, onThrow: true },
+    attempts: 1,
     methods: {
       say(self, text: string) {
         if (isDown) throw new Error('the model is down')

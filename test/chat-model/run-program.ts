@@ -192,7 +192,7 @@ async function serverOnAlthing({ onEnd, ...app }: App): Promise<Server> {
     // A failed turn is saved after its page has got the error. The next request waits for that in the same way.
     settle: () =>
       retried(async ({ althing, chat }) => {
-        for (const { id } of (await althing.workflows.search({ name: 'chat' })).transactions)
+        for (const { id } of (await althing.workflows.search({ name: 'chat' })).runs)
           await chat.turns.result(id).catch(() => {})
         await chat.stop('ada', 'chat-1')
       }),

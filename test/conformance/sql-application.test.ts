@@ -1,7 +1,6 @@
-// Althing in a database that an application owns, migrates and shares with processes of version 0.3.
+// Althing in a database that an application owns and migrates.
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { postgres, type WorkflowContext, type SqlTransaction } from '../../src/blocks/transactions/index.ts'
 import { opened } from '../../src/blocks/transactions/sql/sql-cases.test-support.ts'
@@ -10,7 +9,6 @@ import { openDumpSource } from '../../src/engines/postgres/dump-source.ts'
 import { open } from '../../src/index.ts'
 import { readText } from '../architecture/source-tree.ts'
 import { binaryFolder, PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
-import { cachedRelease } from '../processes/support/previous-release.ts'
 import { poolOn } from './sql/library-cases.ts'
 
 const isAbsent = postgresUnavailable() !== undefined
@@ -41,27 +39,22 @@ async function scene() {
   }
 }
 
-async function openPrevious(url: string, commit = '90648135') {
-  const release = await cachedRelease(commit)
-  if ('missing' in release) throw new Error(release.missing)
-  const althing = await ((await import(pathToFileURL(release.entry).href)).open as typeof open)(url)
-  onTestFinished(() => althing.close())
-  return althing
-}
+/** Leaves the table in `public`, as in a database that had it before we had a schema of our own. */
+const moveToPublic = (table: string) =>
+  `alter table althing.${table} set schema public; comment on table ${table} is null`
 
 describe.skipIf(isAbsent)('our tables', () => {
-  test('by default, they are on the search_path, and come back after a reset', async () => {
-    const { pool, transactions, reset, count, commit } = await scene()
+  test('they come back after they were dropped', async () => {
+    const { pool, transactions, count, commit } = await scene()
     const database = postgres(pool)
-    const saga = transactions.open('pay', (saga) =>
-      saga.transaction('book', database, nothing, { attempts: 1 }),
+    const pay = transactions.open('pay', (workflow) =>
+      workflow.transaction('book', database, nothing, { attempts: 1 }),
     )
     const [inbox, outbox] = [await transactions.inbox(database), await transactions.outbox('shop', database)]
-    await Promise.all([saga.run(null), inbox.once('1', nothing)])
-    await pool.query('truncate public.althing_steps')
-    await reset()
-    await saga.run(null)
-    expect(await count('public.althing_steps')).toBe(1)
+    await Promise.all([pay.run(null), inbox.once('1', nothing)])
+    await pool.query('drop table althing.althing_steps, althing.althing_inbox, althing.althing_outbox')
+    await pay.run(null)
+    expect(await count('althing.althing_steps')).toBe(1)
     expect(await inbox.once('2', nothing)).toBe(true)
     await expect.poll(() => commit((each) => outbox.add(each, { topic: 'mail', data: 1 }))).toBeDefined()
   })
@@ -76,7 +69,7 @@ describe.skipIf(isAbsent)('our tables', () => {
     const outbox = await transactions.outbox('shop', postgres(pool))
     await commit((each) => outbox.add(each, { topic: 'relayed', data: 1 }))
     outbox.relay()
-    await expect.poll(async () => (await pool.query('table althing_outbox')).rowCount).toBe(0)
+    await expect.poll(async () => (await pool.query('table althing.althing_outbox')).rowCount).toBe(0)
     await althing.queues.open('later', { attempts: 1 }).add(1)
     await expect.poll(() => warn.mock.calls.join()).toContain('queue later')
     expect(warn.mock.calls.join()).not.toContain('queue relayed')
@@ -87,6 +80,8 @@ describe.skipIf(isAbsent)('our tables', () => {
     await pool.query('create schema tenant')
     const tenant = poolOn(`${url}?options=-csearch_path%3Dtenant`)
     onTestFinished(() => tenant.end())
+    await transactions.inbox(postgres(pool))
+    await pool.query(moveToPublic('althing_inbox'))
     const before = await transactions.inbox(postgres(pool))
     await before.once('1', nothing)
     const after = await Promise.all([1, 2, 3].map(() => transactions.inbox(postgres(pool, { schema }))))
@@ -97,42 +92,32 @@ describe.skipIf(isAbsent)('our tables', () => {
     expect(() => postgres(pool, { schema: 'a b' })).toThrow('schema')
   })
 
-  test("with compatibility: '0.5', new ones survive a reset, and existing ones stay", async () => {
-    const { url, pool, transactions, reset, count, commit } = await scene()
-    await using safe = await open(url, { compatibility: '0.5', timeout: '1m' })
+  test('new ones survive a reset, and existing ones stay', async () => {
+    const { pool, transactions, reset, count, commit } = await scene()
     await (await transactions.inbox(postgres(pool))).once('1', nothing)
-    expect(await (await safe.transactions.inbox(postgres(pool))).once('1', nothing)).toBe(false)
+    await pool.query(moveToPublic('althing_inbox'))
+    expect(await (await transactions.inbox(postgres(pool))).once('1', nothing)).toBe(false)
     await expect(count('althing.althing_inbox')).rejects.toThrow('does not exist')
-    for (const service of [safe.transactions, transactions]) {
-      const outbox = await service.outbox('shop', postgres(pool))
-      await commit((tx) => outbox.add(tx, { topic: 'mail', data: 1 }))
+    for (const data of [1, 2]) {
+      const outbox = await transactions.outbox('shop', postgres(pool))
+      await commit((tx) => outbox.add(tx, { topic: 'mail', data }))
     }
     await reset()
     expect(await count('althing.althing_outbox')).toBe(2)
   })
 
-  test("with compatibility: '0.5', a role that may not use our schema keeps to public", async () => {
-    const { url, pool, count } = await scene()
+  test('a role that may not use our schema keeps to public', async () => {
+    const { url, pool, transactions, count } = await scene()
     await pool.query("create role plain login password 'plain'; grant all on schema public to plain")
     const plain = poolOn(Object.assign(new URL(url), { username: 'plain', password: 'plain' }).href, 2)
     onTestFinished(() => plain.end())
-    await using safe = await open(url, { compatibility: '0.5', timeout: '1m' })
-    await (await safe.transactions.inbox(postgres(plain))).once('1', nothing)
+    await (await transactions.inbox(postgres(plain))).once('1', nothing)
     expect(await count('public.althing_inbox')).toBe(1)
   })
 
-  test("version 0.4 shares a table that compatibility: '0.5' has placed", { tags: 'long' }, async () => {
-    const { url, pool } = await scene()
-    await using safe = await open(url, { compatibility: '0.5', timeout: '1m' })
-    await (await safe.transactions.inbox(postgres(pool))).once('1', nothing)
-    const old = await openPrevious(url, '5f4eb5b7')
-    expect(await (await old.transactions.inbox(postgres(pool))).once('1', nothing)).toBe(false)
-  })
-
   test('dead letters are listed beyond one page, and replayed or dropped singly', async () => {
-    const { url, pool, commit } = await scene()
-    await using safe = await open(url, { compatibility: '0.5', timeout: '1m' })
-    const outbox = await safe.transactions.outbox('shop', postgres(pool))
+    const { pool, transactions, commit } = await scene()
+    const outbox = await transactions.outbox('shop', postgres(pool))
     const dates = Array.from({ length: 103 }, (_, ms) => new Date(ms))
     const ids: string[] = []
     await commit(async (tx) => {
@@ -153,20 +138,22 @@ describe.skipIf(isAbsent)('our tables', () => {
     const { pool, transactions } = await scene()
     await pool.query(readText('test/compatibility/testdata/placed-outbox.sql'))
     const outbox = await transactions.outbox('shop', postgres(pool))
-    expect(await outbox.parked()).toMatchObject([{ topic: 'mail', data: 7 }])
+    expect(await outbox.deadLetters()).toMatchObject([{ topic: 'mail', data: 7 }])
   })
 
   test("erasing a workflow deletes the results of its own and its children's steps", async () => {
     const { pool, transactions } = await scene()
     const database = postgres(pool)
-    const book = (saga: WorkflowContext, who: string) => saga.transaction('book', database, () => who)
+    const book = (workflow: WorkflowContext, who: string) => workflow.transaction('book', database, () => who)
     const child = transactions.open('child', book)
-    const pay = transactions.open('pay', async (saga) => saga.child('more', child, await book(saga, saga.id)))
+    const pay = transactions.open('pay', async (workflow) =>
+      workflow.child('more', child, await book(workflow, workflow.id)),
+    )
     for (const id of ['ada', 'bob']) await pay.run(null, { id })
     await expect(pay.erase('ada')).rejects.toThrow('SQL step "book"')
     await expect(pay.erase('ada', { databases: database as never })).rejects.toThrow('a list')
     expect(await pay.erase('ada', { databases: [database] })).toBe(true)
-    const { rows } = await pool.query('select result from althing_steps order by 1')
+    const { rows } = await pool.query('select result from althing.althing_steps order by 1')
     expect(rows).toEqual(['"bob"', '"bob"', null, null].map((result) => ({ result })))
   })
 
@@ -175,7 +162,7 @@ describe.skipIf(isAbsent)('our tables', () => {
     const value = Buffer.from(readText('test/compatibility/testdata/sql-step.json'))
     await althing.raw.txn({ then: [{ op: 'put', key: '/althing/transactions/ended/pay/1', value }] })
     await transactions.open('pay').erase('1', { databases: [postgres(pool)] })
-    expect(await count('althing_steps')).toBe(1)
+    expect(await count('althing.althing_steps')).toBe(1)
   })
 
   test('a backup has them, wherever they are', async () => {
@@ -194,17 +181,11 @@ describe.skipIf(isAbsent)('our tables', () => {
     ])
   })
 
-  test('version 0.3 shares them, and loses no message after its view was dropped', {
-    tags: 'long',
-  }, async () => {
-    const { url, pool, transactions, reset, count, commit } = await scene()
-    const old = (await openPrevious(url)).transactions
-    for (const [i, each] of [old, transactions].entries())
-      await each
-        .open(`pay${i}`, (saga) => saga.transaction('book', postgres(pool, { schema }), nothing))
-        .run(null)
-    expect(await count('althing.althing_steps')).toBe(2)
-    const outbox = await old.outbox('shop', postgres(pool))
+  test('a table that moves keeps its grants, and a second one in public is merged into it', async () => {
+    const { pool, transactions, reset, commit } = await scene()
+    await transactions.outbox('shop', postgres(pool))
+    await pool.query(moveToPublic('althing_outbox'))
+    const outbox = await transactions.outbox('shop', postgres(pool))
     const add = (data: number) => commit((each) => outbox.add(each, { topic: 'mail', key: 'ada', data }))
     await add(1)
     await pool.query('create role member; grant insert on althing_outbox to member')
@@ -215,7 +196,9 @@ describe.skipIf(isAbsent)('our tables', () => {
     ).toBe(1)
     await add(2)
     await reset()
-    await old.outbox('shop', postgres(pool))
+    await pool.query(
+      'create table althing_outbox (like althing.althing_outbox); alter table althing_outbox alter seq add generated always as identity',
+    )
     await add(3)
     await transactions.outbox('shop', postgres(pool, { schema }))
     await add(4)
@@ -226,7 +209,7 @@ describe.skipIf(isAbsent)('our tables', () => {
 })
 
 describe.skipIf(isAbsent)('a signal in a transaction', () => {
-  const paid = (saga: WorkflowContext) => saga.waitFor('paid')
+  const paid = (workflow: WorkflowContext) => workflow.waitFor('paid')
 
   test('has the outcomes of any other', async () => {
     const { transactions, commit } = await scene()
@@ -243,15 +226,12 @@ describe.skipIf(isAbsent)('a signal in a transaction', () => {
     await elsewhere.start(null, { id: '1' })
     await commit(async (transaction) => {
       await expect(elsewhere.sendSignal('1', 'paid', 1, { transaction })).rejects.toThrow('on PostgreSQL')
-      using warn = vi.spyOn(process, 'emitWarning').mockImplementation(nothing)
-      expect(await elsewhere.signal('1', 'paid', 1, { transaction })).toBe(true)
-      expect(warn.mock.lastCall?.[0]).toContain('takes effect at once')
+      await expect(elsewhere.signal('1', 'paid', 1, { transaction })).rejects.toThrow('on PostgreSQL')
     })
   })
 
   test('is noted for a resume if a failed run refuses it', async () => {
-    const { url, commit } = await scene()
-    await using althing = await open(url, { compatibility: '0.5', timeout: '1m' })
+    const { althing, commit } = await scene()
     let tries = 0
     const order = althing.workflows.open('order', async (workflow) => {
       await workflow.step('book', async () => ++tries > 1 || (await Promise.reject(new Error('down'))), {
@@ -268,28 +248,34 @@ describe.skipIf(isAbsent)('a signal in a transaction', () => {
     expect(await order.result('1')).toBe(7)
   })
 
-  test('is sent at once, as in 0.3, only if the transaction cannot hold it', async () => {
+  test('is refused if the transaction cannot hold it, and is never sent after a rollback', async () => {
     const [{ pool, transactions }, other, bare] = [await scene(), await scene(), poolOn(server.url)]
     onTestFinished(() => bare.end())
     await other.althing.queues.open('mail').add(1)
-    using _ = vi.spyOn(process, 'emitWarning').mockImplementation(nothing)
     const order = transactions.open('order', paid)
-    for (const [source, begin, first] of [
-      [pool, 'begin isolation level repeatable read; select', 'outside'],
-      [pool, 'begin', 'outside'],
-      [pool, 'begin read only', 'inside'],
-      [pool, 'begin; set local role pg_monitor', 'inside'],
-      [other.pool, 'begin', 'inside'],
-      [bare, 'begin', 'inside'],
+    for (const [source, begin, outcome] of [
+      [pool, 'begin isolation level repeatable read; select', 'accepted'],
+      [pool, 'begin', 'accepted'],
+      [pool, 'begin read only', 'refused'],
+      [pool, 'begin; set local role pg_monitor', 'refused'],
+      [other.pool, 'begin', 'refused'],
+      [bare, 'begin', 'refused'],
     ] as const) {
       const transaction = await source.connect()
       using _release = { [Symbol.dispose]: () => transaction.release() }
       await transaction.query(begin)
       const { id } = await order.start(null)
-      expect(await order.signal(id, 'paid', 'inside', { transaction })).toBe(true)
-      await transaction.query('select; rollback')
+      const sending = order.signal(id, 'paid', 'inside', { transaction })
+      expect(
+        await sending.then(
+          (isNew) => isNew && 'accepted',
+          () => 'refused',
+        ),
+        begin,
+      ).toBe(outcome)
+      await transaction.query('rollback')
       await order.signal(id, 'paid', 'outside')
-      expect(await order.result(id), begin).toBe(first)
+      expect(await order.result(id), begin).toBe('outside')
     }
   })
 
@@ -329,8 +315,8 @@ describe.skipIf(isAbsent)('a signal in a transaction', () => {
       begun.resolve()
       return received.promise
     }
-    const order = transactions.open('order', (saga) =>
-      Promise.all([saga.step('slow', slow), paid(saga).then(received.resolve)]),
+    const order = transactions.open('order', (workflow) =>
+      Promise.all([workflow.step('slow', slow), paid(workflow).then(received.resolve)]),
     )
     await order.start(null, { id: '1' })
     await begun.promise
@@ -341,8 +327,8 @@ describe.skipIf(isAbsent)('a signal in a transaction', () => {
   test('comes before a timeout that passes while no worker runs', { tags: 'long' }, async () => {
     const { althing, transactions, commit } = await scene()
     const closed = createDeferred<Promise<void>[]>()
-    const body = (saga: WorkflowContext) => {
-      const wait = saga.waitFor('paid', { timeout: '5s' })
+    const body = (workflow: WorkflowContext) => {
+      const wait = workflow.waitFor('paid', { timeout: '5s' })
       closed.resolve([order.close()])
       return wait
     }
@@ -354,16 +340,6 @@ describe.skipIf(isAbsent)('a signal in a transaction', () => {
     await expect.poll(() => althing.world.clock.wallMs()).toBeGreaterThan(dueMs)
     transactions.open('order', body, { concurrency: 1 })
     expect(await result).toBe(30)
-  })
-
-  test('is left to a newer worker by one of version 0.3', { tags: 'long' }, async () => {
-    const { url, transactions, commit } = await scene()
-    const old = (await openPrevious(url)).workflows.open('order', paid)
-    for (const id of '12') await old.start(null, { id })
-    await commit((transaction) => transactions.open('order').signal('1', 'paid', 30, { transaction }))
-    await old.signal('2', 'paid', 20)
-    expect(await old.result('2')).toBe(20)
-    expect(await transactions.open('order', paid).result('1')).toBe(30)
   })
 })
 
@@ -386,24 +362,8 @@ test.skipIf(isAbsent)('a start in a transaction keeps its time and its priority'
   expect(await order.status('far')).toMatchObject({ dueMs: far.getTime(), priority: 3, steps: [] })
 })
 
-test.skipIf(isAbsent)(
-  'a delayed start in a transaction is left to a newer worker by one of 0.5',
-  { tags: 'long' },
-  async () => {
-    const { url, althing, commit } = await scene()
-    const old = (await openPrevious(url, '3928da52')).workflows.open('order', async () => 'old')
-    const [order, at] = [althing.workflows.open('order'), new Date('2999-01-01')]
-    await commit((transaction) => order.start(null, { id: 'far', at, transaction }))
-    await commit((transaction) => order.start(null, { id: 'now', priority: -1, transaction }))
-    expect(await old.result('now')).toBe('old')
-    await old.close()
-    expect(await order.status('far')).toMatchObject({ state: 'running', dueMs: at.getTime() })
-  },
-)
-
 test.skipIf(isAbsent)('a job replaces a cancelled one, also in a transaction', async () => {
-  const { url, commit } = await scene()
-  await using althing = await open(url, { compatibility: '0.5', timeout: '1m' })
+  const { althing, commit } = await scene()
   const queue = althing.queues.open('reminders')
   await queue.add('Monday', { id: '1' })
   await queue.cancel('1')

@@ -54,40 +54,25 @@ describe.skipIf(postgresUnavailable() !== undefined)('transactions in PostgreSQL
   afterAll(() => pool.end().then(() => server.stop()))
   testSql(() => postgres(pool))
 
-  test.each([
-    ['0.2', { acme: ['acme'], web: ['missing', 'public'] }],
-    ['0.3', { acme: [], web: ['acme', 'missing', 'public'] }],
-  ] as const)(
-    "with compatibility '%s', a tenant's search_path sends messages to %j",
-    async (compatibility, expected) => {
-      await server.query('create schema if not exists acme')
-      const ofTenant = new pg.Pool({ connectionString: server.url, options: '-c search_path=acme' })
-      onTestFinished(() => ofTenant.end())
-      await using althing = await open('memory:', { compatibility })
-      const table = `tenants_${compatibility.at(-1)}`
-      const sent = { acme: [] as unknown[], web: [] as unknown[] }
-      const relayed = async (name: keyof typeof sent, source: pg.Pool) => {
-        const outbox = await althing.transactions.outbox(name, postgres(source), { table })
-        outbox.relay({ to: { send: ({ data }) => sent[name].push(data) } })
-        return outbox
-      }
-      const web = await relayed('web', pool)
-      await relayed('acme', ofTenant)
-      for (const data of ['acme', 'missing', 'public'])
-        await postgres(pool).transaction(async (db) => {
-          await db.query(`set local search_path to ${data}`)
-          await web.add(db, { topic: 'invoices', key: 'a', data })
-        })
-      await expect.poll(() => sent).toEqual(expected)
-    },
-  )
-
-  test("with compatibility '0.2', an outage of the receiver parks a message", async () => {
-    await using althing = await open('memory:', { compatibility: '0.2' })
-    const outbox = await althing.transactions.outbox('hooks', postgres(pool), { table: 'hooks' })
-    await postgres(pool).transaction((db) => outbox.add(db, { topic: 'a', data: 1 }))
-    outbox.relay({ attempts: 1, to: { send: () => Promise.reject(new Error('ECONNREFUSED')) } })
-    await expect.poll(() => outbox.parked()).toHaveLength(1)
+  test("a message goes to its outbox's table, whatever the transaction's search_path", async () => {
+    await server.query('create schema if not exists acme')
+    const ofTenant = new pg.Pool({ connectionString: server.url, options: '-c search_path=acme' })
+    onTestFinished(() => ofTenant.end())
+    await using althing = await open('memory:')
+    const sent = { acme: [] as unknown[], web: [] as unknown[] }
+    const relayed = async (name: keyof typeof sent, source: pg.Pool) => {
+      const outbox = await althing.transactions.outbox(name, postgres(source), { table: 'tenants' })
+      outbox.relay({ to: { send: ({ data }) => sent[name].push(data) } })
+      return outbox
+    }
+    const web = await relayed('web', pool)
+    await relayed('acme', ofTenant)
+    for (const data of ['acme', 'missing', 'public'])
+      await postgres(pool).transaction(async (db) => {
+        await db.query(`set local search_path to ${data}`)
+        await web.add(db, { topic: 'invoices', key: 'a', data })
+      })
+    await expect.poll(() => sent).toEqual({ acme: [], web: ['acme', 'missing', 'public'] })
   })
 
   test('a prepared transaction bears repeated, late and racing calls', async () => {

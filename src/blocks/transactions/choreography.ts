@@ -11,7 +11,7 @@ import type { RunContext } from '../workflows/engine/run-context.ts'
  * `stepKey`, the idempotency key of the step to undo.
  */
 export interface OwnStep<Input> extends ChoreographedStep<Input> {
-  /** Undoes the step when the saga rolls back. */
+  /** Undoes the step when the workflow rolls back. */
   compensate?(input: Input, context: CompensationContext & { readonly results: StepResults }): unknown
 }
 
@@ -26,22 +26,22 @@ export function checkOrder(order: readonly string[], own: Readonly<Record<string
   }
 }
 
-/** Does one step, then sends the saga on to the queue of the next. No process has the code of all steps. */
+/** Does one step, then sends the run on to the queue of the next. No process has the code of all steps. */
 export function choreographed<Input>(name: string, step: OwnStep<Input>, nextQueue: string | undefined) {
-  return async (saga: RunContext, input: Input): Promise<StepResults> => {
+  return async (workflow: RunContext, input: Input): Promise<StepResults> => {
     const results = (): StepResults =>
       Object.fromEntries(
-        saga.record.steps
+        workflow.record.steps
           .filter(({ state }) => state === 'done')
           .map((each) => [each.name, valueIn(each.result)]),
       )
-    await saga.step(name, (context) => step.run(input, { ...context, results: results() }), {
+    await workflow.step(name, (context) => step.run(input, { ...context, results: results() }), {
       attempts: step.attempts,
       backoff: step.backoff,
       timeout: step.timeout,
       compensate:
         step.compensate && ((_, context) => step.compensate?.(input, { ...context, results: results() })),
     })
-    return nextQueue === undefined ? results() : await saga.handTo(nextQueue)
+    return nextQueue === undefined ? results() : await workflow.handTo(nextQueue)
   }
 }

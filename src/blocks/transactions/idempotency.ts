@@ -118,7 +118,7 @@ export class IdempotentCall {
     const { store, world } = this.#parts
     const entry = {
       request: this.#request,
-      ...answerOf(this.#parts.world, await work({ signal: lease.lost })),
+      ...answerOf(await work({ signal: lease.lost })),
     }
     const [key, answerKey] = [runningPrefix + this.#id, answersPrefix + this.#id]
     const then = storedAnswers.put(this.#id, entry, world.clock.wallMs() + this.#keepMs)
@@ -160,9 +160,9 @@ async function giveUp(lease: KeptLease, error: unknown): Promise<never> {
 }
 
 /** Work whose answer cannot be kept must still not run again. */
-function answerOf(world: World, result: unknown): Omit<Entry, 'request'> {
+function answerOf(result: unknown): Omit<Entry, 'request'> {
   try {
-    return { answer: jsonText(world, 'its answer', result, answerBytesMax) }
+    return { answer: jsonText('its answer', result, answerBytesMax) }
   } catch (error) {
     return { problem: errorText(error) }
   }

@@ -37,11 +37,14 @@ test('calls without a key do not share an answer', () =>
   }))
 
 // dbos-transact-ts#523
-test('a step that keeps killing its process fails in the end', () =>
+test.each([
+  [undefined, 'parked'],
+  [3, 'error'],
+] as const)('a step that keeps killing its process stops in the end (attempts: %s)', (attempts, field) =>
   simulate(async (app, bed) => {
     let starts = 0
-    const body = (saga: WorkflowContext) =>
-      saga.step('resize', ({ signal }) => (++starts > 25 ? 'ran' : aborted(signal)))
+    const body = (workflow: WorkflowContext) =>
+      workflow.step('resize', ({ signal }) => (++starts > 25 ? 'ran' : aborted(signal)), { attempts })
     const service = new TransactionService(app)
     const { id } = await service.open('upload').start(null)
     for (let round = 1; round <= 25; round++) {
@@ -51,20 +54,25 @@ test('a step that keeps killing its process fails in the end', () =>
       await eventually(app.world, () => expect(starts).toBe(round))
       victim.crash()
     }
-    await expect(service.open('upload', body).result(id)).rejects.toThrow('interrupted 25 times')
-  }))
+    const upload = service.open('upload', body)
+    await eventually(app.world, async () =>
+      expect((await upload.status(id))[field]).toContain('interrupted 25 times'),
+    )
+    expect(starts).toBe(25)
+  }),
+)
 
 // dbos-transact-py#688
 test('parallel branches get their own results when a replay reaches them in another order', () =>
   simulate(async (app) => {
-    const trip = new TransactionService(app).open('trip', async (saga) => {
+    const trip = new TransactionService(app).open('trip', async (workflow) => {
       const results = await Promise.all(
         [300, 200, 100].map(async (ms) => {
-          await saga.step(`wait ${ms}`, () => sleep(app.world, ms))
-          return await saga.step(`after ${ms}`, () => ms)
+          await workflow.step(`wait ${ms}`, () => sleep(app.world, ms))
+          return await workflow.step(`after ${ms}`, () => ms)
         }),
       )
-      await saga.sleep('pause', '1s')
+      await workflow.sleep('pause', '1s')
       return results
     })
     expect(await trip.run(null)).toEqual([300, 200, 100])
@@ -73,10 +81,10 @@ test('parallel branches get their own results when a replay reaches them in anot
 // dbos-transact-ts#451 and #903
 test('timeouts do not begin again with a replay, and that of a parent ends its child', () =>
   testWorkflow(async ({ althing: { transactions }, sleep }) => {
-    const child = transactions.open('child', (saga) => saga.waitFor('never'))
-    const parent = transactions.open('parent', async (saga) => {
-      saga.setState(await saga.waitFor('go', { timeout: '2d' }).catch(() => 'late'))
-      await saga.child('wait', child, null, { id: 'c' })
+    const child = transactions.open('child', (workflow) => workflow.waitFor('never'))
+    const parent = transactions.open('parent', async (workflow) => {
+      workflow.setState(await workflow.waitFor('go', { timeout: '2d' }).catch(() => 'late'))
+      await workflow.child('wait', child, null, { id: 'c' })
     })
     await parent.start(null, { id: 'p', timeout: '3d' })
     for (const state of [undefined, 'late', 'late']) {
@@ -93,8 +101,8 @@ test('timeouts do not begin again with a replay, and that of a parent ends its c
 // dbos-transact-py#667
 test('no pause follows the last attempt', () =>
   simulate(async (app) => {
-    const trip = new TransactionService(app).open('trip', (saga) =>
-      saga.step('book', () => Promise.reject(retryAfter('1m', 'busy')), { attempts: 1 }),
+    const trip = new TransactionService(app).open('trip', (workflow) =>
+      workflow.step('book', () => Promise.reject(retryAfter('1m', 'busy')), { attempts: 1 }),
     )
     const { id } = await trip.start(null)
     await sleep(app.world, 2_000)
@@ -109,18 +117,18 @@ test.each([
   [new Error('fetch failed', { cause: new Error('no such host') }), 'fetch failed: no such host'],
 ])('the reason of a failure is readable, whatever was thrown (%#)', (thrown, text) =>
   simulate(async (app) => {
-    const trip = new TransactionService(app).open('trip', (saga) =>
-      saga.step('book', () => Promise.reject(thrown), { attempts: 1 }),
+    const trip = new TransactionService(app).open('trip', (workflow) =>
+      workflow.step('book', () => Promise.reject(thrown), { attempts: 1 }),
     )
     await expect(trip.run(null, { timeout: '5s' })).rejects.toThrow(text)
   }),
 )
 
 // temporalio/sdk-typescript#797
-test('a loop that forgets to await its sleep parks only its saga', () =>
+test('a loop that forgets to await its sleep parks only its workflow', () =>
   simulate(async (app) => {
-    const loop = new TransactionService(app).open('loop', async (saga) => {
-      for (;;) void saga.sleep('year', '365d')
+    const loop = new TransactionService(app).open('loop', async (workflow) => {
+      for (;;) void workflow.sleep('year', '365d')
     })
     const { id } = await loop.start(null)
     await sleep(app.world, 500)
@@ -142,14 +150,15 @@ test('a misspelt option does not leave a step without its compensation or its ti
     const service = new TransactionService(app)
     const options: object = { undo: () => {} }
     const bodies = [
-      (saga: WorkflowContext) => saga.step('book', () => 1, options),
-      (saga: WorkflowContext) => saga.waitFor('approval', options),
-      (saga: WorkflowContext) => saga.lock('room', options),
+      (workflow: WorkflowContext) => workflow.step('book', () => 1, options),
+      (workflow: WorkflowContext) => workflow.waitFor('approval', options),
+      (workflow: WorkflowContext) => workflow.lock('room', options),
     ]
-    for (const [i, body] of bodies.entries())
-      await expect(
-        service.open<null, unknown>(`trip-${i}`, body).run(null, { timeout: '5s' }),
-      ).rejects.toThrow('undo is not')
+    for (const [i, body] of bodies.entries()) {
+      const trip = service.open<null, unknown>(`trip-${i}`, body)
+      const { id } = await trip.start(null)
+      await eventually(app.world, async () => expect((await trip.status(id)).parked).toContain('undo is not'))
+    }
     expect(() => service.choreography('trip', ['book'], { book: { ...options, run: () => 1 } })).toThrow(
       'undo',
     )

@@ -24,8 +24,6 @@ export interface ToolStep extends Omit<ToolCall, 'input'> {
   readonly options?: WorkflowStepOptions | undefined
 }
 
-const newest = { compatibility: '0.6' } as const
-
 /** The model hears of a tool that is down within 30 s, even if each attempt waits 10 s for a connection. */
 const toolRetries = { attempts: 3, retryFor: '15s', backoff: { first: '1s', max: '4s' } }
 

@@ -1,7 +1,7 @@
 // Applications change the settings that `durable` has returned.
 import { generateText, isStepCount, jsonSchema, tool, ToolLoopAgent, wrapLanguageModel } from 'ai'
 import { expect, test } from 'vitest'
-import type { Compatibility } from '../../core/contracts/world.ts'
+import { passOf } from '../../blocks/workflows/engine/function-pass.ts'
 import { testWorkflow } from '../../testing/workflows/index.ts'
 import { durable } from './index.ts'
 import { call, callingModel, modelOf } from './turn-scene.test-support.ts'
@@ -10,21 +10,20 @@ import { call, callingModel, modelOf } from './turn-scene.test-support.ts'
 type Loose = any
 
 /** Runs one turn, and answers each approval with `true`. */
-async function turnUnder(compatibility: Compatibility, body: (settings: (more: object) => Loose) => unknown) {
+async function runTurn(findsLateTools: boolean, body: (settings: (more: object) => Loose) => unknown) {
   const seen = { asked: 0, paid: 0, steps: [] as string[] }
-  await testWorkflow(
-    async ({ althing: { workflows } }) => {
-      const pay = tool({ inputSchema: jsonSchema({ type: 'object' }), execute: async () => ++seen.paid })
-      const base = { model: callingModel(call('1', 'pay')), tools: { pay }, stopWhen: isStepCount(5) }
-      const onApproval = ({ token }: { token: string }) => (seen.asked++, workflows.resolveToken(token, true))
-      const turns = workflows.open('turn', async (workflow) => {
-        await body((more) => durable(workflow, { ...base, ...more }, { onApproval }))
-      })
-      await turns.run(null, { id: '1' })
-      seen.steps = (await turns.status('1')).steps.map(({ name }) => name)
-    },
-    { compatibility },
-  )
+  await testWorkflow(async ({ althing: { workflows } }) => {
+    const pay = tool({ inputSchema: jsonSchema({ type: 'object' }), execute: async () => ++seen.paid })
+    const base = { model: callingModel(call('1', 'pay')), tools: { pay }, stopWhen: isStepCount(5) }
+    const onApproval = ({ token }: { token: string }) => (seen.asked++, workflows.resolveToken(token, true))
+    const turns = workflows.open('turn', async (workflow) => {
+      // A stored run may have this rule.
+      if (!findsLateTools) Object.defineProperty(passOf(workflow), 'findsLateTools', { value: false })
+      await body((more) => durable(workflow, { ...base, ...more }, { onApproval }))
+    })
+    await turns.run(null, { id: '1' })
+    seen.steps = (await turns.status('1')).steps.map(({ name }) => name)
+  })
   return seen
 }
 
@@ -33,15 +32,15 @@ const wrapped = ({ pay }: Loose) => ({
 })
 const asking = { toolApproval: { pay: 'user-approval' } }
 
-test.each(['0.6', '0.7'] as const)(
-  'under %s, prepareCall may wrap the model and the tools',
-  async (setting) => {
+test.each([true, false])(
+  'prepareCall may wrap the model and the tools (findsLateTools: %s)',
+  async (findsLateTools) => {
     const prepareCall = (given: Loose) => ({
       ...given,
       model: wrapLanguageModel({ model: given.model, middleware: {} }),
       tools: wrapped(given.tools),
     })
-    const seen = await turnUnder(setting, (settings) =>
+    const seen = await runTurn(findsLateTools, (settings) =>
       new ToolLoopAgent(settings({ ...asking, prepareCall })).generate({ prompt: '?' }),
     )
     expect(seen).toMatchObject({ asked: 1, paid: 1 })
@@ -49,17 +48,20 @@ test.each(['0.6', '0.7'] as const)(
   },
 )
 
-test.each(['0.6', '0.7'] as const)('under %s, a rule that is set later denies the call', async (setting) => {
-  const seen = await turnUnder(setting, (settings) => {
-    const own = settings({ toolApproval: {} })
-    own.toolApproval.pay = 'denied'
-    return generateText({ ...own, prompt: '?' })
-  })
-  expect(seen).toMatchObject({ asked: 0, paid: 0 })
-})
+test.each([true, false])(
+  'a rule that is set later denies the call (findsLateTools: %s)',
+  async (findsLateTools) => {
+    const seen = await runTurn(findsLateTools, (settings) => {
+      const own = settings({ toolApproval: {} })
+      own.toolApproval.pay = 'denied'
+      return generateText({ ...own, prompt: '?' })
+    })
+    expect(seen).toMatchObject({ asked: 0, paid: 0 })
+  },
+)
 
-test('under 0.6, a copy of the policy still leads to a token', async () => {
-  const seen = await turnUnder('0.6', (settings) => {
+test('in a run that finds no late tools, a copy of the policy leads to a token', async () => {
+  const seen = await runTurn(false, (settings) => {
     const own = settings(asking)
     return generateText({ ...own, toolApproval: { ...own.toolApproval }, prompt: '?' })
   })
@@ -72,7 +74,7 @@ test('a call that is aborted with a text is not retried', async () => {
     stop.abort('the user stopped it')
     throw stop.signal.reason
   })
-  await turnUnder('0.6', (settings) =>
+  await runTurn(true, (settings) =>
     generateText({ ...settings({ model }), abortSignal: stop.signal, prompt: '?' }).catch(() => {}),
   )
   expect(model.doGenerateCalls).toHaveLength(1)

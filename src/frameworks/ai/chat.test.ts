@@ -69,7 +69,7 @@ async function chatOf(options: ChatOptions) {
         body: JSON.stringify(body),
       }),
     )
-  const turns = async () => (await althing.workflows.search({ name: 'chat' })).transactions
+  const turns = async () => (await althing.workflows.search({ name: 'chat' })).runs
   return {
     althing,
     chat,

@@ -294,7 +294,7 @@ test('a model that prepareStep chooses is durable too, and tools keep their type
     expect(await readAnswer(live)).toEqual({ text: 'other', hasEnded: false, error: undefined })
   }))
 
-test("under 0.6, the SDK's loop inside a step parks at once, and says why", () =>
+test("the SDK's loop inside a step parks at once, and says why", () =>
   scene(async ({ althing: { workflows } }) => {
     const turn = turnOf({ model: callingModel() })
     const turns = workflows.open('turn', (workflow) => workflow.step('loop', () => turn(workflow)))

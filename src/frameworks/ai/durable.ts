@@ -2,7 +2,6 @@
 import type { ToolSet } from 'ai'
 import { passOf } from '../../blocks/workflows/engine/function-pass.ts'
 import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { assertWorkflow, checkOptions, type DurableOptions, type DurableSettings } from './durable-options.ts'
 import { durableSettings, type SdkSettings, telemetryOf } from './durable-settings.ts'
 import { durableTool } from './durable-tools.ts'
@@ -32,10 +31,7 @@ export function durable<Settings extends object, Tools extends ToolSet = {}>(
   const given = (settings ?? {}) as SdkSettings
   checkOptions(options, given.tools)
   const pass = passOf(workflow)
-  const hasOwn = (given.telemetry ?? given.experimental_telemetry) !== undefined
-  // Telemetry that is set beside these settings would be replaced.
-  const mayReplace = pass !== undefined && (hasOwn || !keeps(pass.world, 'replayed-telemetry'))
-  const turn = { ...options, workflow, pass, telemetry: mayReplace ? telemetryOf(pass, given) : undefined }
+  const turn = { ...options, workflow, pass, telemetry: pass && telemetryOf(pass, given) }
   const approvals = new ToolApprovals(turn)
   const ownPolicies = new Set<unknown>()
   return durableSettings(turn, given, {

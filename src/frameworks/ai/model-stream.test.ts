@@ -28,10 +28,10 @@ const end = (reason: string): string => event({ choices: [{ delta: {}, finish_re
 const noteCall = { index: 0, id: 'n', type: 'function', function: { name: 'note', arguments: '{}' } }
 
 /** A real provider and a real clock. Each request gets the next reply. */
-async function serve(replies: Reply[], compatibility: '0.4' | '0.6' = '0.6') {
+async function serve(replies: Reply[]) {
   const server = createServer((_, response) => void replies.shift()?.(response))
   await once(server.listen(0, '127.0.0.1'), 'listening')
-  const althing = await open('memory:', { compatibility, logger: { log() {} } })
+  const althing = await open('memory:', { logger: { log() {} } })
   onTestFinished(async () => {
     server.close().closeAllConnections()
     await althing.close()
@@ -74,20 +74,16 @@ test("a refused call fails the turn with the provider's error, and a resume repe
   expect(outline(await messageOf(live))).toEqual(['n output-available', 'done'])
 })
 
-test.each([
-  ['terminate', '0.6'],
-  ['cancel', '0.6'],
-  ['cancel', '0.4'],
-] as const)(
-  "%s closes the model's request under %s, and keeps the text so far",
-  async (stop, compatibility) => {
+test.each(['terminate', 'cancel'])(
+  "%s closes the model's request, and keeps the text so far",
+  async (stop) => {
     const closed = createDeferred<void>()
     const ramble: Reply = (response) => {
       response.write(word('so far'))
       const timer = setInterval(() => response.write(word('')), 20)
       response.on('close', () => closed.resolve(clearInterval(timer)))
     }
-    const { live, turns } = await serve([ramble], compatibility)
+    const { live, turns } = await serve([ramble])
     await turns.start(undefined, { id: '1' })
     await expect.poll(async () => (await readAnswer(live)).text).toBe('so far')
     await (stop === 'cancel' ? turns.cancel('1') : turns.terminate('1', { reason: 'stop' }))
@@ -96,9 +92,9 @@ test.each([
   },
 )
 
-async function onFakeClock(compatibility: '0.5' | '0.6' = '0.6') {
+async function onFakeClock() {
   vi.useFakeTimers()
-  const althing = await open('memory:', { compatibility, logger: { log() {} } })
+  const althing = await open('memory:', { logger: { log() {} } })
   onTestFinished(async () => {
     vi.useRealTimers()
     await althing.close()
@@ -149,18 +145,4 @@ test("a chunk of any step's live output counts as a heartbeat, and silence does 
   await speeches.start(undefined, { id: '1' })
   await vi.advanceTimersByTimeAsync(30_000)
   expect((await speeches.status('1')).steps).toMatchObject([{ state: 'done', attempts: 2 }])
-})
-
-test('under 0.5, live output is no heartbeat', async () => {
-  const { workflows, bus } = await onFakeClock('0.5')
-  const speak = (step: RunningStep) =>
-    bus.live('words').produce(step, async ({ write }) => {
-      for (let at = 0; at < 5; at++) write((await pause(2_000)).type)
-    })
-  const speeches = workflows.open('speech', (workflow) =>
-    workflow.step('speak', speak, { heartbeatTimeout: '3s', attempts: 1 }),
-  )
-  await speeches.start(undefined, { id: '1' })
-  await vi.advanceTimersByTimeAsync(30_000)
-  expect((await speeches.status('1')).steps).toMatchObject([{ state: 'failed' }])
 })

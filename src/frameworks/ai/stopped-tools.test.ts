@@ -14,7 +14,7 @@ function shop({ store, world }: App) {
   const log = (_level: string, _message: string, fields?: object) => {
     if (fields !== undefined && 'unresolved' in fields) warned.push(fields.unresolved)
   }
-  const althing = new Althing(store, { ...world, logger: { log } }, { compatibility: '0.6' })
+  const althing = new Althing(store, { ...world, logger: { log } })
   const [paid, booked] = [new Set<string>(), new Set<string>()]
   function refund(key: string): void {
     const isFirst = !paid.has(key)

@@ -25,11 +25,12 @@ export class ToolApprovals {
   /** The calls that got their approval while the SDK asked for it, because their tool might not wait. */
   readonly #approved = new Set<string>()
 
-  readonly #isOlder: boolean
+  /** False in a run whose history has no steps for tools that were changed or added after `durable`. */
+  readonly #findsLateTools: boolean
 
   constructor(turn: Turn) {
     this.#turn = turn
-    this.#isOlder = turn.pass?.findsLateTools === false
+    this.#findsLateTools = turn.pass?.findsLateTools !== false
   }
 
   /**
@@ -37,7 +38,7 @@ export class ToolApprovals {
    * It keeps the rules as its fields, so a copy made with `...` still asks for approvals.
    */
   policy(policy: Policy, tools: ToolSet = {}): Policy {
-    const isOwn = (toolName: string): boolean => !this.#isOlder || Object.hasOwn(tools, toolName)
+    const isOwn = (toolName: string): boolean => this.#findsLateTools || Object.hasOwn(tools, toolName)
     const toolOf = ({ toolCall: { toolName }, tools: real }: Question): Tool | undefined =>
       isOwn(toolName) ? ownOf(real, toolName) : undefined
     if (typeof policy === 'function')
@@ -55,7 +56,7 @@ export class ToolApprovals {
       const needs = rule === undefined || rule === null ? tool?.needsApproval : undefined
       const context = typeof (rule ?? needs) === 'function' ? await contextOf(question, tool) : undefined
       const given = [input, { toolCallId, messages, toolContext: context, runtimeContext }]
-      if (rule && isOwn(toolName) && (isGiven || !this.#isOlder))
+      if (rule && isOwn(toolName) && (isGiven || this.#findsLateTools))
         return await this.#decide(toolCall, tool, rule, given)
       if (rule) return typeof rule === 'function' ? await Reflect.apply(rule, undefined, given) : rule
       const isNeeded =
@@ -65,7 +66,7 @@ export class ToolApprovals {
     return Object.defineProperties(decide, Object.getOwnPropertyDescriptors(fields))
   }
 
-  /** In a copy of the policy, the SDK calls this. Older programs expect it to lead to a token there too. */
+  /** In a copy of the policy, the SDK calls this. A run that finds no late tools gets its token there too. */
   #fieldFor(
     toolName: string,
     rule: Rule<ToolApprovalStatus>,
@@ -73,7 +74,7 @@ export class ToolApprovals {
   ): Rule<ToolApprovalStatus> {
     if (!rule || tool === undefined) return rule
     if (typeof rule !== 'function' && statusOf(rule).type === 'user-approval') this.#assertHeard(toolName)
-    if (!this.#isOlder) return rule
+    if (this.#findsLateTools) return rule
     const own = { ...tool, [durableMark]: true }
     return (input: unknown, options: Pick<Call, 'toolCallId'>) =>
       this.#decide({ toolName, toolCallId: options.toolCallId, input }, own, rule, [input, options])
@@ -147,7 +148,7 @@ export class ToolApprovals {
   async #require(call: ToolCall, tool: Tool | undefined, reason?: string): Promise<ToolApprovalStatus> {
     this.#assertHeard(call.toolName)
     this.#asked.set(nameOf(call), reason)
-    if (isDurable(tool) || (this.#isOlder && durableMark in Object(tool))) return 'not-applicable'
+    if (isDurable(tool) || (!this.#findsLateTools && durableMark in Object(tool))) return 'not-applicable'
     const verdict = await this.#verdictFor(call)
     if (!verdict.approved) return { type: 'denied', reason: verdict.reason }
     this.#approved.add(nameOf(call))

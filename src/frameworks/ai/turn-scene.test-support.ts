@@ -76,7 +76,7 @@ export function scene(
 ): Promise<void> {
   const run = (context: WorkflowTest) =>
     body({ ...context, live: context.althing.bus.live<UIMessageChunk>('answer') })
-  return testWorkflow(run, { compatibility: '0.6', crashes })
+  return testWorkflow(run, { crashes })
 }
 
 /** The message that `useChat` ends with. It goes through the client's own transport, which validates each chunk. */

@@ -4,9 +4,7 @@ import { createNodeMiddleware, type NodeMiddleware } from '../node-middleware.ts
 import type { MiddlewareOptions } from '../request-guard.ts'
 import { replaceResponse } from '../../blocks/cache/http/response-capture.ts'
 import { outageReply } from '../outage-reply.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { bodyFields } from '../visit.ts'
-import { invalidArgument } from '../../core/contracts/errors.ts'
 
 declare global {
   namespace Express {
@@ -25,11 +23,10 @@ interface ExpressApp {
 /**
  * Creates an Express error handler that answers 503 with `Retry-After` to an outage or overload, and passes other
  * errors on. The middleware adds one after all of yours, so you need this only before a handler that answers every
- * error. It needs `compatibility: '0.6'`.
+ * error.
+ * @param _options Has no effect, so you can leave it out.
  */
-export function createOutageHandler({
-  althing,
-}: {
+export function createOutageHandler(_options?: {
   readonly althing: Pick<Althing, 'world'>
 }): (
   error: unknown,
@@ -37,9 +34,8 @@ export function createOutageHandler({
   response: ServerResponse,
   next: (error?: unknown) => void,
 ) => void {
-  if (althing?.world === undefined) throw invalidArgument('althing', althing, 'the result of `open()`')
   return (error, _request, response, next) => {
-    const reply = response.headersSent ? undefined : outageReply(althing.world, error)
+    const reply = response.headersSent ? undefined : outageReply(error)
     if (reply === undefined) return next(error)
     for (const name of bodyFields) response.removeHeader(name)
     replaceResponse(response, reply)
@@ -54,7 +50,7 @@ export function createExpressMiddleware<Native extends IncomingMessage = Incomin
   options: MiddlewareOptions<Native>,
 ): NodeMiddleware<Native> {
   const middleware = createNodeMiddleware(options)
-  let isHandled = keeps(options.althing.world, 'outage-replies')
+  let isHandled = false
   const withAlthing = (...given: Parameters<typeof middleware>): void => {
     const request: Native & { althing?: unknown; app?: ExpressApp } = given[0]
     request.althing ??= options.althing
@@ -63,7 +59,7 @@ export function createExpressMiddleware<Native extends IncomingMessage = Incomin
       // By now the app has its routes and error handlers, which come first.
       let { app } = request
       while (app?.parent !== undefined) app = app.parent
-      app?.use?.(createOutageHandler(options))
+      app?.use?.(createOutageHandler())
     }
     middleware(...given)
   }

@@ -59,7 +59,7 @@ export function fastifyMiddlewareOf<Native>(
       })
       // The error handler runs next. Fastify's own keeps this status, and the app's may set another.
       app.addHook('onError', (_request, reply, error, done) => {
-        const outage = outageReply(guard.world, error)
+        const outage = outageReply(error)
         if (outage !== undefined)
           reply.code(outage.status).header('retry-after', outage.headers['retry-after'])
         done()

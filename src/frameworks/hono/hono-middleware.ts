@@ -74,7 +74,7 @@ export function createHonoMiddleware<Native extends HonoContext = HonoContext>(
         if (replyEarly(context, reply)) splitContext(context, isWithin, handled)
         return responseOf(context, reply)
       }
-      restateOutage(guard.world, context)
+      restateOutage(context)
     } finally {
       signal.removeEventListener('abort', leave)
       // The route that answered, once it has.
@@ -88,9 +88,9 @@ export function createHonoMiddleware<Native extends HonoContext = HonoContext>(
 }
 
 /** Hono's error handler has answered by now. Its body is kept, and so is any status but 500. */
-function restateOutage(world: Althing['world'], context: object): void {
+function restateOutage(context: object): void {
   const failed = context as { res: Response; readonly error?: unknown }
-  const outage = outageReply(world, failed.error)
+  const outage = outageReply(failed.error)
   if (outage === undefined || failed.res.status !== 500) return
   failed.res = new Response(failed.res.body, { status: outage.status, headers: failed.res.headers })
   failed.res.headers.set('retry-after', outage.headers['retry-after'] as string)

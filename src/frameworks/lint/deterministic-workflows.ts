@@ -26,8 +26,8 @@ const mistakes: readonly (readonly [origin: RegExp, advice: string])[] = [
 /** These call their callbacks as part of the caller's own work. */
 const callsBack =
   /^Promise$|\.(then|catch|finally|map|flatMap|forEach|filter|find\w*|some|every|reduce|sort|toSorted|from)$/
-const definesWorkflow = /\b(workflows\s*\.(open|saga)|transactions\s*\.saga)$/
-const takesContext = /^\w+\s*:\s*(Workflow|Saga)Context\b/
+const definesWorkflow = /\bworkflows\s*\.open$/
+const takesContext = /^\w+\s*:\s*WorkflowContext\b/
 const callsContext = /^(workflow|saga)\s*\.(step|sleep|waitFor|child|race|transaction)$/
 
 interface Call {

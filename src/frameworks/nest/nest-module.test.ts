@@ -348,8 +348,7 @@ describe('@WorkflowMethod', () => {
     const { orders } = (await start(true)).get(Orders)
     expect(await orders.run('rice', { delay: 20, priority: 1 })).toBe('rice ready')
     await orders.repeat('restock', 'salt', { every: 50, tags: ['restock'] })
-    const found = async () =>
-      (await althing.workflows.search({ tags: ['restock'], state: 'completed' })).transactions
+    const found = async () => (await althing.workflows.search({ tags: ['restock'], state: 'completed' })).runs
     await expect.poll(found).not.toEqual([])
     expect(await orders.stopRepeating('restock')).toBe(true)
   })

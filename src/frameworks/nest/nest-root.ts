@@ -7,7 +7,6 @@ import { nodeMiddlewareOf } from '../node-middleware.ts'
 import { drainMs, middlewareOptionNames, type MiddlewareOptions, RequestGuard } from '../request-guard.ts'
 import { deferDisconnect } from '../shutdown/defer-disconnect.ts'
 import { outageFilter } from './outage-filter.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 
 export interface AlthingModuleOptions extends MiddlewareOptions<IncomingMessage> {
   /** Whether this instance runs `@Process`, `@Cron` and `@WorkflowMethod` methods. Default true. */
@@ -65,10 +64,8 @@ export class NestRoot {
   attach(host: AdapterHost, workers: Workers, config?: { getGlobalFilters(): unknown[] }): object {
     const use = (): void => {
       this.#use(host)
-      const { world } = this.althing
       // NestJS asks the first filter last, so the app's own come before it.
-      if (!keeps(world, 'outage-replies'))
-        config?.getGlobalFilters().unshift(outageFilter(world, host.httpAdapter))
+      config?.getGlobalFilters().unshift(outageFilter(host.httpAdapter))
     }
     // A worker has no HTTP server, and a testing module gets one later. NestJS 10 has no `init$`.
     if (host.httpAdapter) use()

@@ -1,14 +1,13 @@
 import { type ArgumentsHost, Catch, type ExceptionFilter, HttpException } from '@nestjs/common'
 import { BaseExceptionFilter } from '@nestjs/core'
-import type { World } from '../../core/contracts/world.ts'
 import { outageReply } from '../outage-reply.ts'
 import type { WebReply } from '../visit.ts'
 
 /** Answers 503 to the errors of an outage or overload. NestJS sees no other error pass through it. */
-export function outageFilter(world: World, adapter: unknown): ExceptionFilter {
+export function outageFilter(adapter: unknown): ExceptionFilter {
   // A `@Locked` method throws its 503 as an `HttpException`.
   const replyTo = (error: unknown): WebReply | undefined =>
-    outageReply(world, error instanceof HttpException && error.getStatus() === 503 ? error.cause : error)
+    outageReply(error instanceof HttpException && error.getStatus() === 503 ? error.cause : error)
   class OutageFilter extends BaseExceptionFilter {
     static override [Symbol.hasInstance](error: unknown): boolean {
       return replyTo(error) !== undefined

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { bytesFromText } from '../../core/base/bytes.ts'
 import { objectFromBytes } from '../../core/base/json-bytes.ts'
-import { resultJson, type ValueDialect, valueDialects } from '../../core/contracts/values.ts'
+import { resultJson, valueDialects } from '../../core/contracts/values.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { limitsOf, type Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -33,7 +33,7 @@ interface SessionRecord {
 export interface SessionRules {
   readonly name: string
   readonly idleMs: number
-  readonly bytesMax: number
+  readonly maxBytes: number
 }
 
 /** Sessions whose time this process knows. */
@@ -47,7 +47,6 @@ const everyKey = '*'
 export class SessionRecords {
   readonly #store: Store
   readonly #world: Pick<World, 'clock'>
-  readonly #dialect: ValueDialect
   readonly #rules: SessionRules
   readonly #storage: SessionStorage
   /** Until when a session lasts, by its key; what was seen last comes last. */
@@ -63,8 +62,6 @@ export class SessionRecords {
     this.#store = store
     this.#world = world
     this.#rules = rules
-    // Each cookie holds a date, which must cause no warning.
-    this.#dialect = valueDialects.internal === 'internal' ? 'quiet' : valueDialects.internal
     this.#storage = sessionStorage(store, world, name)
   }
 
@@ -173,11 +170,11 @@ export class SessionRecords {
   }
 
   #bytesOf(record: SessionRecord): Uint8Array {
-    const { bytesMax } = this.#rules
-    const bytes = bytesFromText(resultJson('session', record, this.#dialect))
-    if (bytes.length <= bytesMax) return bytes
-    const message = `the session has ${bytes.length} bytes, but the limit is ${bytesMax}: keep large data elsewhere, and their key in the session`
-    throw refusal('too-large', message, { bytes: bytes.length, bytesMax })
+    const { maxBytes } = this.#rules
+    const bytes = bytesFromText(resultJson('session', record, valueDialects.internal))
+    if (bytes.length <= maxBytes) return bytes
+    const message = `the session has ${bytes.length} bytes, but the limit is ${maxBytes}: keep large data elsewhere, and their key in the session`
+    throw refusal('too-large', message, { bytes: bytes.length, bytesMax: maxBytes })
   }
 
   /** `undefined` where there is none, or none any more. */

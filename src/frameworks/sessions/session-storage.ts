@@ -100,7 +100,7 @@ class StoreSessions implements SessionStorage {
   }
 }
 
-/** A session that an earlier release or a migration has put in the store stays there until it ends. */
+/** A session that is in the store already, as after a migration, stays there until it ends. */
 class PlainSessions implements SessionStorage {
   readonly #keys: PlainKeys
   readonly #inStore: StoreSessions

@@ -198,6 +198,6 @@ test('the store has no id of any session', () =>
 
 test('options that are not allowed are refused', () =>
   withBed(async (app) => {
-    for (const options of [{ name: '' }, { idle: '10ms' }, { bytesMax: 0 }, { bytesMax: 2 ** 40 }] as const)
+    for (const options of [{ name: '' }, { idle: '10ms' }, { maxBytes: 0 }, { maxBytes: 2 ** 40 }] as const)
       expect(() => opened(app, options)).toThrow(expect.objectContaining({ code: 'invalid-argument' }))
   }))

@@ -1,5 +1,4 @@
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
-import { resolveAliases } from '../../core/contracts/option-aliases.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
@@ -18,11 +17,9 @@ export interface SessionStoreOptions {
   readonly idle?: Duration
   /** The maximum size of a session, in bytes. Larger ones fail with `too-large`. Default 64 KiB. */
   readonly maxBytes?: number
-  /** @deprecated Use `maxBytes`. */
-  readonly bytesMax?: number
 }
 
-const sessionStoreDefaults = { name: 'web', idle: '1d', bytesMax: 64 * 1024 } as const
+const sessionStoreDefaults = { name: 'web', idle: '1d', maxBytes: 64 * 1024 } as const
 
 type Done = (error?: unknown) => void
 // Each framework has a type of its own for sessions, which users extend.
@@ -50,16 +47,15 @@ export interface SessionStore {
 /**
  * Creates a shared session store for `@fastify/session`. Throws `invalid-argument` if an option is invalid.
  */
-export function createSessionStore(given: SessionStoreOptions): SessionStore {
-  const options = resolveAliases(given, { maxBytes: 'bytesMax' })
+export function createSessionStore(options: SessionStoreOptions): SessionStore {
   assertKnownOptions(options, [...Object.keys(sessionStoreDefaults), 'althing'])
-  const { althing, name, idle, bytesMax } = withDefaults(sessionStoreDefaults, options)
+  const { althing, name, idle, maxBytes } = withDefaults(sessionStoreDefaults, options)
   if (althing?.raw === undefined) throw invalidArgument('althing', althing, 'the result of `open()`')
   const { raw, world } = althing
   const records = new SessionRecords(raw, world, {
     name,
     idleMs: durationArgument('idle', idle, 1_000),
-    bytesMax: wholeNumber('bytesMax', bytesMax, 1, limitsOf(raw.capabilities).valueBytesMax),
+    maxBytes: wholeNumber('maxBytes', maxBytes, 1, limitsOf(raw.capabilities).valueBytesMax),
   })
   return {
     get: (id, callback) => tell(records.get(id), callback),

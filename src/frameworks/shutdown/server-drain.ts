@@ -2,7 +2,6 @@ import type { EventEmitter } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { Server, Socket } from 'node:net'
 import { socketIoRequest } from '../../core/base/socket-io-request.ts'
-import { keeps } from '../../core/contracts/compatibility.ts'
 import { pollUntil } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 
@@ -24,23 +23,21 @@ const acceptTurnsMax = 512
  */
 export class ServerDrain {
   readonly #server: HttpServer
-  readonly #world: Pick<World, 'clock' | 'timers' | 'compatibility'>
+  readonly #world: Pick<World, 'clock' | 'timers'>
   readonly #sockets = new Set<Socket>()
   /** The latest response of each connection. With TLS, these are other objects than in `#sockets`. */
   readonly #responses = new Map<Socket, ServerResponse>()
   readonly #sessions = new Set<Http2Session>()
   /** socket.io's open polls. They stand in for WebSockets, so they do not count as requests. */
   readonly #polls = new Set<ServerResponse>()
-  readonly #keepsPolls: boolean
   #pollEndedMs = -Infinity
   #listensForPolls = false
   #accepted = 0
   #isEnding = false
 
-  constructor(server: HttpServer, world: Pick<World, 'clock' | 'timers' | 'compatibility'>) {
+  constructor(server: HttpServer, world: Pick<World, 'clock' | 'timers'>) {
     this.#server = server
     this.#world = world
-    this.#keepsPolls = !keeps(world, 'socket-io-polls')
     const follow = (request: IncomingMessage, response: ServerResponse): void =>
       this.#follow(request, response)
     // A first listener would change how a server of HTTP/2 treats its streams.
@@ -48,7 +45,7 @@ export class ServerDrain {
     if (isFollowed) server.prependListener('request', follow)
     server.on('connection', (socket) => {
       // socket.io removes the listeners that it finds, and hides its own requests from them.
-      if (this.#keepsPolls && isFollowed && server.listenerCount('request', follow) === 0)
+      if (isFollowed && server.listenerCount('request', follow) === 0)
         server.prependListener('request', follow)
       this.#accepted++
       this.#sockets.add(socket)
@@ -74,7 +71,7 @@ export class ServerDrain {
 
   get #open(): ServerResponse[] {
     return [...this.#responses.values()].filter(
-      (each) => !each.writableFinished && !this.#polls.has(each) && !isEventFeed(this.#world, each),
+      (each) => !each.writableFinished && !this.#polls.has(each) && !isEventFeed(each),
     )
   }
 
@@ -125,8 +122,7 @@ export class ServerDrain {
     }
     await pollUntil(this.#world, isAnswered, { everyMs: lookMs, timeoutMs: Infinity, signal })
     // Not `response.end()`: the handler's next write would then be an uncaught error.
-    for (const [socket, response] of this.#responses)
-      if (isEventFeed(this.#world, response)) socket.destroySoon()
+    for (const [socket, response] of this.#responses) if (isEventFeed(response)) socket.destroySoon()
   }
 
   /** Closes the answers that their clients can resume elsewhere. */
@@ -158,7 +154,7 @@ export class ServerDrain {
     if (!this.#responses.has(socket)) socket.once('close', () => this.#responses.delete(socket))
     this.#responses.set(socket, response)
     if (this.#isEnding) makeLast(response)
-    if (!this.#keepsPolls || method !== 'GET' || socketIoRequest(url) === undefined) return
+    if (method !== 'GET' || socketIoRequest(url) === undefined) return
     this.#polls.add(response)
     response.once('close', () => {
       this.#polls.delete(response)
@@ -173,8 +169,8 @@ function makeLast(response: ServerResponse): void {
 }
 
 /** An `EventSource` uses GET, and reconnects. Events in reply to another method are an answer, which no client resumes. */
-function isEventFeed(world: Pick<World, 'compatibility'>, response: ServerResponse): boolean {
-  if (response.req.method !== 'GET' && !keeps(world, 'event-streams')) return false
+function isEventFeed(response: ServerResponse): boolean {
+  if (response.req.method !== 'GET') return false
   return /\r\ncontent-type: *text\/event-stream/i.test(headOf(response))
 }
 

@@ -278,15 +278,6 @@ test('finishes a stream of events that answers a POST', async () => {
   expect([await answer.text(), await stopped]).toEqual(['data: 1\n\ndata: 2\n\n', clean])
 })
 
-test("with compatibility '0.2', an endless stream of events that answers a POST does not hold it up", async () => {
-  const { stop, url } = await serving(
-    (_, response) => response.writeHead(200, { 'content-type': 'text/event-stream' }).write('data: 1\n\n'),
-    { althing: await open('memory:', { compatibility: '0.2' }) },
-  )
-  const answer = await fetch(url, { method: 'POST' })
-  expect([await stop(), answer.status]).toEqual([clean, 200])
-})
-
 test('lets an answer for useChat finish, and hands over one that still waits', async () => {
   const { stop, url } = await serving(
     (request, response) => void althing.bus.live(`a${request.url}`).sse(request, response, { format: 'ai' }),

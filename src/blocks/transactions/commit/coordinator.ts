@@ -1,4 +1,4 @@
-// The commit protocols, written as sagas: so they share the journal, the takeover and the operator's view.
+// The commit protocols, written as workflows: so they share the journal, the takeover and the operator's view.
 import type { Duration } from '../../../core/base/duration.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { wishOf } from '../../queues/job-errors.ts'

@@ -40,7 +40,7 @@ export class StoreLedger implements Ledger<StoreChanges> {
     for (let conflicts = 0; conflicts < conflictsMax; conflicts++) {
       const found = await readKeys(this.#store, places, { signal })
       const known = found[0] ?? found[1]
-      const changes = new StoreChanges(this.#store, this.#world)
+      const changes = new StoreChanges(this.#store)
       const entry = await decide(known && recordIn<{ entry: LedgerEntry }>(known).entry, changes)
       changes.add({
         compare: places.map((key, i) => writtenAt(key, found[i]?.modRevision ?? 0)),

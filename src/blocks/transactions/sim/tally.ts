@@ -5,18 +5,18 @@ export const creditsPrefix = '/credits/'
 
 /** Counts each signal in the store, through a child. It ends whenever it is idle, so that signals race with its end, and its history needs pages. */
 export function defineTally(service: TransactionService): Workflow {
-  const credit = service.open('credit', (saga, key: string) =>
-    saga.transaction('count', async (data) => {
+  const credit = service.open('credit', (workflow, key: string) =>
+    workflow.transaction('count', async (data) => {
       data.put(creditsPrefix + key, ((await data.get<number>(creditsPrefix + key)) ?? 0) + 1)
       return key.padEnd(1_000)
     }),
   )
-  return service.open('tally', async (saga) => {
+  return service.open('tally', async (workflow) => {
     for (let credits = 0; credits < 3; credits++) {
-      const key = await saga.waitFor<string>('credit', { timeout: 100 }).catch(() => undefined)
+      const key = await workflow.waitFor<string>('credit', { timeout: 100 }).catch(() => undefined)
       if (key === undefined) return
-      await saga.child('credit', credit, key)
+      await workflow.child('credit', credit, key)
     }
-    await saga.continueAsNew()
+    await workflow.continueAsNew()
   })
 }

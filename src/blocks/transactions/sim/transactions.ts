@@ -26,7 +26,7 @@ type Transfer = Readonly<Record<Bank, Booking>>
 
 const invariant = 'all-or-nothing'
 
-/** Every user coordinates, and moves money between banks on three stores: by each protocol, by a saga of its own, and by a choreography. */
+/** Every user coordinates, and moves money between banks on three stores: by each protocol, by a workflow of its own, and by a choreography. */
 class TransactionWorkload extends Workload {
   readonly leavesNothingUnder = [
     keys.open,
@@ -50,8 +50,8 @@ class TransactionWorkload extends Workload {
   async take(user: User): Promise<void> {
     await insisted(user, () => serviceOf(user).open('succession').start(null, { id: 'one' }))
     await new Promise<void>((resolve) => {
-      serviceOf(user).open('succession', (saga) =>
-        saga.step('hold', ({ signal }) => {
+      serviceOf(user).open('succession', (workflow) =>
+        workflow.step('hold', ({ signal }) => {
           resolve()
           return untilFired(signal)
         }),
@@ -61,7 +61,7 @@ class TransactionWorkload extends Workload {
 
   override async takeOver(user: User): Promise<void> {
     await serviceOf(user)
-      .open('succession', (saga) => saga.step('hold', () => {}))
+      .open('succession', (workflow) => workflow.step('hold', () => {}))
       .result('one')
   }
 
@@ -144,18 +144,18 @@ class TransactionWorkload extends Workload {
       west: { ...far(this.#far.west), lockOrder: 'first' },
     }
     const steps = Object.fromEntries(banks.map((bank) => [bank, this.#stepAt(user, bank, parties[bank])]))
-    const approved = service.open('approved', async (saga, transfer: Transfer) => {
-      await saga.lock(transfer.home.account, { waitTimeout: '1s' })
+    const approved = service.open('approved', async (workflow, transfer: Transfer) => {
+      await workflow.lock(transfer.home.account, { waitTimeout: '1s' })
       const book = (bank: Bank) => {
         const { run, compensate, timeout } = this.#stepAt(user, bank, parties[bank])
-        return saga.step(bank, (context) => run(transfer, context), {
+        return workflow.step(bank, (context) => run(transfer, context), {
           timeout,
           compensate: (_, context) => compensate(transfer, context),
         })
       }
-      await Promise.all([book('west'), saga.sleep('pause', 100).then(() => book('home'))])
-      await saga.waitFor('approval', { timeout: '2s' })
-      await saga.pointOfNoReturn()
+      await Promise.all([book('west'), workflow.sleep('pause', 100).then(() => book('home'))])
+      await workflow.waitFor('approval', { timeout: '2s' })
+      await workflow.pointOfNoReturn()
       await book('east')
     })
     const commits = commitProtocols.map((protocol) =>

@@ -1,6 +1,6 @@
 // Outboxes with different names may share a table. Each row carries its outbox's tag, and a relay leaves the
 // rows of other outboxes alone. The tag is a first `id` field in the message's JSON, which the real one
-// overrides: so the table needs no new column, and older releases read the message unchanged.
+// overrides: so the table needs no new column, and a reader gets the message unchanged.
 import { putJson, readKeys } from '../../../core/block/key-operations.ts'
 import { isPermanent, reportFailure } from '../../../core/contracts/background-failure.ts'
 import type { Store } from '../../../core/contracts/store.ts'

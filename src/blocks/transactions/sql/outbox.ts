@@ -5,8 +5,6 @@ import { type Listing, pagedListing } from '../../../core/contracts/listing.ts'
 import { checkOptionNames } from '../../../core/contracts/call-options.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { checkLoss } from '../../../core/contracts/check-loss.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
-import { warnOfUnknownOptions } from '../../../core/contracts/known-options.ts'
 import type { SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
 import { checkedName, randomId } from '../../../core/block/names.ts'
 import { currentTraceparent } from '../../../core/messages/message.ts'
@@ -60,7 +58,6 @@ export class Outbox<Connection> {
     const connection = table.joined(transaction, 'connection')
     const { topic, key, data } = content
     checkOptionNames(content, contentNames)
-    warnOfUnknownOptions({ ...content, fence: undefined }, contentNames)
     const id = randomId(table.world, 16)
     const lane = key === undefined ? id : digestOf(checkedName('key', key))
     const message: OutboxMessage = {
@@ -72,14 +69,12 @@ export class Outbox<Connection> {
     }
     checkLoss('data', message)
     const text = textFromBytes(boundedJson('data', message, undefined, valueDialects.internal))
-    const shadow = keeps(table.world, 'outbox-schema') ? await table.shadowIn(connection) : undefined
-    await (shadow ?? table).query(
+    await table.query(
       connection,
       'insert into TABLE (id, lane, message, failures, due_ms) values (?, ?, ?, 0, 0)',
       id,
       lane,
-      // This outbox's relay never reads another schema, so a tag would only keep that schema's relay away.
-      shadow === undefined ? this.#owners.tagged(text) : text,
+      this.#owners.tagged(text),
     )
     return id
   }
@@ -126,16 +121,6 @@ export class Outbox<Connection> {
   async dropDeadLetter(id: string): Promise<boolean> {
     const sql = 'delete from TABLE where due_ms = ? and id = ?'
     return (await this.#table.alone(sql, neverMs, checkedName('id', id))).changed > 0
-  }
-
-  /** @deprecated Use `deadLetters`. */
-  parked(): Promise<readonly DeadLetter[]> {
-    return this.deadLetters()
-  }
-
-  /** @deprecated Use `dropDeadLetter`. */
-  discard(id: string): Promise<boolean> {
-    return this.dropDeadLetter(id)
   }
 
   /** A SQL condition that excludes the parked messages of other outboxes. */

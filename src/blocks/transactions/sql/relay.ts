@@ -2,15 +2,13 @@ import type { Duration } from '../../../core/base/duration.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { grouped } from '../../../core/base/grouped.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
-import { isAlthingError } from '../../../core/contracts/errors.ts'
-import { keeps } from '../../../core/contracts/compatibility.ts'
 import { noteFailure, reportFailure } from '../../../core/contracts/background-failure.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
-import { judgeFailure, responseError, wasOutage, wishFor } from '../../../core/retries/judge-failure.ts'
+import { judgeFailure, responseError, wishFor } from '../../../core/retries/judge-failure.ts'
 import {
   type BackoffOption,
   backoffRange,
@@ -151,7 +149,7 @@ export class Relay<Connection> {
     this.#lookedMs = nowMs
     const sql = `select seq from TABLE where due_ms = ? and ${isOwn} limit 1`
     if ((await this.#table.alone(sql, neverMs)).rows.length === 0) return
-    const message = `the outbox table ${name} has parked messages: see outbox.parked(), then retry or discard them`
+    const message = `the outbox table ${name} has parked messages: see outbox.deadLetters(), then replay or drop them`
     noteFailure(world.logger, message, undefined, { isDeadLetter: true })
   }
 
@@ -162,9 +160,7 @@ export class Relay<Connection> {
         const message = parseExactJson(row.message) as OutboxMessage
         const send = (signal: AbortSignal): unknown => this.#sink.send(message, { signal })
         const refused = responseError(await withinTime(this.#table.world, sendMs, ended, send))
-        // Receivers answer 409 to a message that they already have, and 0.5 counted that as sent.
-        const isDuplicate = keeps(this.#table.world, 'failure-rule') && judgeFailure(refused).status === 409
-        if (refused !== undefined && !isDuplicate) throw refused
+        if (refused !== undefined) throw refused
       } catch (error) {
         if (!ended.aborted) await this.#putOff(row, error)
         return rows.slice(0, sent)
@@ -176,11 +172,7 @@ export class Relay<Connection> {
   async #putOff(row: OutboxRow, error: unknown): Promise<void> {
     const table = this.#table
     const { random } = table.world
-    const isOutage = keeps(table.world, 'outbox-outage')
-      ? isAlthingError(error) && error.retryable
-      : keeps(table.world, 'failure-rule')
-        ? wasOutage(error)
-        : judgeFailure(error).isOutage
+    const { isOutage } = judgeFailure(error)
     const { attempts: failures, delayMs } = decideRetry(
       isOutage ? { ...this.#retry, backoff: outagePauses } : this.#retry,
       row.failures,
@@ -189,13 +181,13 @@ export class Relay<Connection> {
     )
     const isParked = delayMs === undefined
     const text = failureText(error).slice(0, 1_000).replaceAll('\0', '')
-    const { cause } = { cause: storedError(error) }
+    const cause = storedError(error)
     const subject = { table: table.name, seq: Number(row.seq) }
     if (isParked)
       logUserError(
         table.world,
         'error',
-        'an outbox message failed all its attempts and is parked; retry or discard it',
+        'an outbox message failed all its attempts and is parked; replay or drop it',
         error,
         subject,
       )
@@ -209,7 +201,7 @@ export class Relay<Connection> {
       'update TABLE set failures = ?, due_ms = ?, error = ? where seq = ?',
       failures,
       isParked ? neverMs : table.inMs(delayMs),
-      cause === undefined ? text : text + causeMark + JSON.stringify(cause),
+      text + causeMark + JSON.stringify(cause),
       row.seq,
     )
   }

@@ -48,31 +48,20 @@ export function testSql<Connection>(databaseOf: () => SqlDatabase<Connection>) {
     expect(await party.undecided?.()).toEqual([{ id: 'open', attempt: 1 }])
   })
 
-  test.each([
-    ['0.4', 'slots_a', 2],
-    ['0.5', 'slots_b', 1],
-  ] as const)(
-    'with %s, a step that violates the key of %s makes %i attempts',
-    (compatibility, table, attempts) =>
-      testWorkflow(
-        async ({ althing }) => {
-          const database = databaseOf()
-          await database.transaction((db) =>
-            database.query(db, `create table ${table} (id integer primary key)`),
-          )
-          const reserve = vi.fn(
-            async (db: Connection) => void (await database.query(db, `insert into ${table} values (1)`)),
-          )
-          const flow = althing.workflows.open('book', (workflow) =>
-            workflow.transaction('reserve', database, reserve, { attempts: 2 }),
-          )
-          await flow.run(null)
-          await expect(flow.run(null)).rejects.toMatchObject({ code: 'failed' })
-          expect(reserve).toHaveBeenCalledTimes(1 + attempts)
-        },
-        { compatibility },
-      ),
-  )
+  test('a step that violates a key is not retried', () =>
+    testWorkflow(async ({ althing }) => {
+      const database = databaseOf()
+      await database.transaction((db) => database.query(db, 'create table slots (id integer primary key)'))
+      const reserve = vi.fn(
+        async (db: Connection) => void (await database.query(db, 'insert into slots values (1)')),
+      )
+      const flow = althing.workflows.open('book', (workflow) =>
+        workflow.transaction('reserve', database, reserve, { attempts: 2 }),
+      )
+      await flow.run(null)
+      await expect(flow.run(null)).rejects.toMatchObject({ code: 'failed' })
+      expect(reserve).toHaveBeenCalledTimes(2)
+    }))
 
   test('a step that has failed past the point of no return is retried, and commits once', () =>
     testWorkflow(async ({ althing, sleep }) => {
@@ -176,7 +165,7 @@ export function testSql<Connection>(databaseOf: () => SqlDatabase<Connection>) {
     expect(got).toEqual(sent)
   })
 
-  test.each(['retry', 'discard'] as const)(
+  test.each(['retry', 'dropDeadLetter'] as const)(
     'a parked message holds up only its own key, until %s',
     async (action) => {
       const [{ transactions }, database] = [await opened(), databaseOf()]
@@ -188,9 +177,9 @@ export function testSql<Connection>(databaseOf: () => SqlDatabase<Connection>) {
       const send = ({ data }: OutboxMessage) =>
         data === 'a1' && failures++ < 5 ? Promise.reject(retryAfter(1, 'too long')) : got.push(data)
       outbox.relay({ to: { send }, every: 10 })
-      await expect.poll(() => outbox.parked()).toMatchObject([{ data: 'a1', error: 'too long' }])
+      await expect.poll(() => outbox.deadLetters()).toMatchObject([{ data: 'a1', error: 'too long' }])
       expect([got, failures]).toEqual([['A1'], 5])
-      await outbox[action]((await outbox.parked())[0]?.id ?? '')
+      await outbox[action]((await outbox.deadLetters())[0]?.id ?? '')
       await expect.poll(() => got).toEqual(action === 'retry' ? ['A1', 'a1', 'a2'] : ['A1', 'a2'])
     },
   )
@@ -204,17 +193,17 @@ export function testSql<Connection>(databaseOf: () => SqlDatabase<Connection>) {
       await mails.add(connection, { topic: 'm', key: 'k', data: 'mail' })
     })
     events.relay({ to: { send: () => Promise.reject(reject('malformed')) }, every: 10 })
-    await expect.poll(() => events.parked()).toMatchObject([{ data: 0 }])
+    await expect.poll(() => events.deadLetters()).toMatchObject([{ data: 0 }])
     const got: unknown[] = []
     let sends = 0
     const send = ({ data }: OutboxMessage) =>
       ++sends < 8 ? Promise.reject(retryAfter(1, 'connect ECONNREFUSED')) : got.push(data)
     mails.relay({ to: { send }, every: 10 })
     await expect.poll(() => got).toEqual(['mail'])
-    expect([await mails.parked(), await mails.retry()]).toEqual([[], 0])
+    expect([await mails.deadLetters(), await mails.retry()]).toEqual([[], 0])
   })
 
-  test('a relay sends stored rows of older releases, and of an outbox without a relay', {
+  test('a relay sends stored rows without a tag, and those of an outbox without a relay', {
     tags: 'long',
   }, async () => {
     const [{ transactions }, database] = [await opened(), databaseOf()]

@@ -5,9 +5,9 @@ import {
   type Attempts,
   placeOf,
   type RunRecord,
+  stepNonceOf,
   type StepRecord,
   type StepTry,
-  stepNonceOf,
 } from '../model/run-record.ts'
 import { valueIn } from '../model/values.ts'
 import { type WorkflowStatus, statusOf, type StepStatus } from '../model/workflow-status.ts'
@@ -69,6 +69,7 @@ export interface WorkflowHistory extends Omit<WorkflowStatus, 'steps'> {
     /** How many calls of each guard in a loop have returned false. */
     readonly guards?: Readonly<Record<string, number>>
     readonly isInputUnchecked?: boolean
+    readonly quirks?: Readonly<Record<string, unknown>>
     readonly draws?: Readonly<Record<string, Pick<StepRecord, 'draws' | 'drawn'>>>
     /** The stored text of the input and step results that hold dates or collections, which a history saved as JSON would lose. */
     readonly dated?: Readonly<Record<string, string>>
@@ -79,6 +80,7 @@ export function historyOf(path: string, record: RunRecord): WorkflowHistory {
   const status = statusOf(path, record)
   const { parent, run, patches = [], checkedFrom = record.steps.length } = record
   const guards = patches.flatMap(([name, , calls]) => (calls === undefined ? [] : [[name, calls] as const]))
+  const { marks: _, ...quirks } = record.quirks ?? {}
   const drawing = record.steps.filter(({ draws, drawn }) => draws ?? drawn)
   return {
     ...status,
@@ -101,6 +103,7 @@ export function historyOf(path: string, record: RunRecord): WorkflowHistory {
       ...datedValues(record),
       ...(guards.length > 0 && { guards: Object.fromEntries(guards) }),
       ...(record.isInputUnchecked && { isInputUnchecked: true }),
+      ...(record.quirks && { quirks }),
     },
   }
 }
@@ -119,14 +122,14 @@ export type SavedHistory = Omit<WorkflowHistory, 'runState'> & Partial<Pick<Work
 export function recordOf(history: SavedHistory): RunRecord {
   if (!Array.isArray(history?.steps) || typeof history.replay?.seed !== 'string')
     throw invalidArgument('history', typeof history, "the result of a workflow's history(id)")
-  const { seed, startMs, checkedFrom, isFinal, draws, dated, guards = {} } = history.replay
+  const { seed, startMs, checkedFrom, isFinal, draws, dated, quirks, guards = {} } = history.replay
   const steps = history.steps.map((step: StepHistory, index): StepRecord => {
     const { name, kind, atMs, endMs, order, outcome, attempts } = step
     const state: Attempts['state'] = outcome === 'lost' ? 'failed' : (outcome ?? 'open')
     const ending = {
       state,
       isLost: outcome === 'lost',
-      result: dated?.[index] ?? jsonText({ keepDates: true }, 'result', step.result, Infinity),
+      result: dated?.[index] ?? jsonText('result', step.result, Infinity),
       error: step.failure,
       cause: step.cause,
     }
@@ -141,8 +144,9 @@ export function recordOf(history: SavedHistory): RunRecord {
     queue: '',
     checkedFrom,
     steps,
+    quirks: quirks && { ...quirks, marks: {} },
     isFinal,
-    input: dated?.['input'] ?? jsonText({ keepDates: true }, 'input', history.input, Infinity),
+    input: dated?.['input'] ?? jsonText('input', history.input, Infinity),
     shared: exactJson(history.published) || undefined,
     patches: history.patches.map((name) => [name, 0, Object.hasOwn(guards, name) ? guards[name] : 0]),
   }

@@ -163,7 +163,7 @@ export abstract class WorkflowService extends Service {
     this.assertOpen()
     options = callOptions(options, ['signal', 'timeoutMs'])
     if (typeof token !== 'string') throw invalidArgument('token', typeof token, 'a string')
-    const text = inputText(this.world, 'value', checkLoss('value', value), valueBytesMax)
+    const text = inputText('value', checkLoss('value', value), valueBytesMax)
     return await resolveToken(this[engine].parts, token, text, options)
   }
 

@@ -198,7 +198,7 @@ export class Workflow<Input = unknown, Result = unknown> {
     const { world } = this.#parts
     const checked = this.#form.schema ? await checkedData(this.#form.schema, input, 'input') : input
     const record = { ...newRecord(world, this.#form, checked, options), ...ownershipIn(world, options) }
-    const { id = generatedId(world, record) } = options
+    const { id = generatedId(record) } = options
     const path = this.#pathOf(id)
     if (transaction === undefined) return { id, ...(await this.#start(path, record, options)) }
     const jobs = await this.#sqlJobs('start')
@@ -698,8 +698,7 @@ export class Workflow<Input = unknown, Result = unknown> {
   }
 
   #resultText(result: unknown): string {
-    const { world } = this.#parts
-    return inputText(world, 'result', checkLoss('result', result), valueBytesMax)
+    return inputText('result', checkLoss('result', result), valueBytesMax)
   }
 
   #pathOf(id: string): string {
@@ -718,7 +717,7 @@ export class Workflow<Input = unknown, Result = unknown> {
     return {
       queue: this.#form.queue,
       name: checkedName('signal', name),
-      value: inputText(this.#parts.world, 'value', checkLoss('value', value), valueBytesMax),
+      value: inputText('value', checkLoss('value', value), valueBytesMax),
       key: key === undefined ? undefined : checkedKey('key', key),
     }
   }
