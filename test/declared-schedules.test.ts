@@ -2,6 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { Althing } from '../src/blocks/althing.ts'
 import { runCommand } from '../src/cli/command-run.test-support.ts'
+import { putJson } from '../src/core/block/key-operations.ts'
 import { type App, simulate, sleep } from '../src/core/block/test-bed.test-support.ts'
 import { open } from '../src/index.ts'
 import { workFindings } from '../src/server/diagnosis/work-findings.ts'
@@ -34,14 +35,14 @@ const kinds = {
 function fleet({ store, world }: App) {
   const logged: string[] = []
   const logger = { log: (_: string, message: string) => void logged.push(message) }
-  const start = (compatibility: '0.5' | '0.6' = '0.6') => {
+  const start = () => {
     const shared = new Proxy(store, {
       get: (target, name) =>
         name === 'close'
           ? async () => {}
           : (Reflect.get(target, name)?.bind?.(target) ?? Reflect.get(target, name)),
     })
-    return new Althing(shared, { ...world, logger }, { compatibility })
+    return new Althing(shared, { ...world, logger })
   }
   const found = async () =>
     (await workFindings({ store, world })).filter(({ check }) => check === 'stuck-work')
@@ -95,18 +96,23 @@ describe.each(Object.values(kinds).map((kind, i) => [Object.keys(kinds)[i], kind
         }
         expect(logged.filter((line) => line.includes('running process'))).toEqual([])
       }))
-
-    test('that a running process with an older setting has set is left alone', () =>
-      simulate(async (app) => {
-        const { start, found } = fleet(app)
-        const updated = start()
-        await declare(updated, 'a', '1m')
-        await declare(start('0.5'), 'a', '2m')
-        await sleep(app.world, 60_000)
-        expect([await stored(updated), await found()]).toEqual([[120_000], []])
-      }))
   },
 )
+
+test('a cron schedule is left alone while an instance runs that declares none', () =>
+  simulate(async (app) => {
+    const { start, found } = fleet(app)
+    const { declare, stored } = kinds.cron
+    const [updated, script] = [start(), start()]
+    await declare(updated, 'a', '1m')
+    const { lease } = await app.store.grantLease({ ttlMs: 600_000 })
+    const clock = { instance: 'silent', wallMs: app.world.clock.wallMs(), greets: true }
+    await app.store.txn({ then: [putJson('/althing/cron/clocks/silent', clock, lease)] })
+    await declare(script, 'a', '2m')
+    await script.close()
+    await sleep(app.world, 60_000)
+    expect([await stored(updated), await found()]).toEqual([[120_000], []])
+  }))
 
 test('a standalone repeat outlives its process, and a removed one stays removed', () =>
   simulate(async (app) => {
@@ -122,7 +128,7 @@ test('a standalone repeat outlives its process, and a removed one stays removed'
 
 test('commands list and remove repeats and queues', async () => {
   const url = `file:${scratchFolder('schedules')}`
-  const althing = await open(url, { compatibility: '0.6', logger: { log() {} } })
+  const althing = await open(url, { logger: { log() {} } })
   const queue = althing.queues.open('q')
   const worker = queue.process(() => {})
   await (await queue.add(1, { id: 'done' })).result()

@@ -3,7 +3,6 @@ import { describe, expect, test } from 'vitest'
 import { Althing } from '../src/blocks/althing.ts'
 import type { RepeatOption } from '../src/blocks/queues/repeats.ts'
 import { type App, simulate, sleep } from '../src/core/block/test-bed.test-support.ts'
-import type { Compatibility } from '../src/core/contracts/world.ts'
 import { testWorkflow } from '../src/testing/workflows/index.ts'
 
 const everyMs = 120_000
@@ -28,9 +27,9 @@ async function afterDowntime(
   { store, world }: App,
   kind: Kind,
   options: RepeatOption,
-  { lateMs = 90_000, compatibility }: { lateMs?: number; compatibility?: Compatibility },
+  lateMs: number,
 ): Promise<number[]> {
-  const start = () => new Althing(store, world, { compatibility })
+  const start = () => new Althing(store, world)
   const { repeat, work } = kinds[kind]
   const zero = Math.floor(world.clock.wallMs() / everyMs)
   const ran: number[] = []
@@ -57,13 +56,13 @@ describe.each(['queue', 'workflow'] as const)("a %s's repeat", (kind) => {
     [{ missed: 'run-all', maxMissed: 2 }, 30_000, [2, 3, 4, 5]],
   ])('with %j, %i ms late, runs %j', (options, lateMs, expected) =>
     simulate(async (app) => {
-      expect(await afterDowntime(app, kind, options, { lateMs, compatibility: '0.6' })).toEqual(expected)
+      expect(await afterDowntime(app, kind, options, lateMs)).toEqual(expected)
     }),
   )
 
   test.each([{ missed: 'all' }, { maxMissed: 0 }, { maxMissed: 501 }])('refuses %j', (wrong) =>
     simulate(async ({ store, world }) => {
-      const althing = new Althing(store, world, { compatibility: '0.6' })
+      const althing = new Althing(store, world)
       await expect(kinds[kind].repeat(althing, { every: '1m', ...wrong })).rejects.toMatchObject({
         code: 'invalid-argument',
         message: expect.stringContaining(Object.keys(wrong).join()),
@@ -71,13 +70,6 @@ describe.each(['queue', 'workflow'] as const)("a %s's repeat", (kind) => {
     }),
   )
 })
-
-test.each([
-  ['queue', { missed: 'run-all', maxMissed: 'many' }, [4, 5]],
-  ['workflow', { missed: 'run-all' }, all],
-] as const)('without the setting, a %s with %j runs %j', (kind, options, expected) =>
-  simulate(async (app) => expect(await afterDowntime(app, kind, options, {})).toEqual(expected)),
-)
 
 test("a workflow test's clock catches up too", () =>
   testWorkflow(async ({ althing, sleep: skip }) => {

@@ -1,7 +1,6 @@
 // Work that cannot advance is named, and work that can is not.
 import { beforeAll, describe, expect, test } from 'vitest'
 import { Althing } from '../src/blocks/althing.ts'
-import { under } from '../src/blocks/queues/safe-bed.test-support.ts'
 import {
   type App,
   overriding,
@@ -9,7 +8,7 @@ import {
   sleep,
   type TestBed,
 } from '../src/core/block/test-bed.test-support.ts'
-import type { Compatibility, World } from '../src/core/contracts/world.ts'
+import type { World } from '../src/core/contracts/world.ts'
 import { reject } from '../src/core/retries/retry-errors.ts'
 import { processFindings, stuckLog, workFindings } from '../src/server/diagnosis/work-findings.ts'
 import { loadBlockMetrics } from '../src/server/metrics/block-metrics.ts'
@@ -26,8 +25,8 @@ function logging(world: World, lines: string[]): World {
   return { ...world, logger: { log } }
 }
 
-function client(app: App, lines: string[] = [], setting: Compatibility = '0.6'): Althing {
-  return new Althing(app.store, { ...logging(under(setting, app).world, lines), maxOutageMs: 0 })
+function client(app: App, lines: string[] = []): Althing {
+  return new Althing(app.store, { ...logging(app.world, lines), maxOutageMs: 0 })
 }
 
 const findings = async (app: App) =>
@@ -66,16 +65,6 @@ test('a silent handler is named but not stopped, until it shows life or is cance
     expect(await stuck(app)).toEqual([])
   }))
 
-test('under 0.5, a long job is not reported', () =>
-  simulate(async (app) => {
-    const lines: string[] = []
-    const queue = client(app, lines, '0.5').queues.open('uploads')
-    await queue.add('slow')
-    queue.process(never)
-    await sleep(app.world, 6 * minute)
-    expect([await stuck(app), lines]).toEqual([[], []])
-  }))
-
 test('a long cron run is named if it holds up later ones, and has no timeout', () =>
   simulate(async (app) => {
     const { cron } = client(app)
@@ -91,13 +80,12 @@ test('a long cron run is named if it holds up later ones, and has no timeout', (
 
 describe('a job that crashes its process', () => {
   interface Crashes {
-    readonly setting?: Compatibility
     readonly maxLosses?: number
     readonly prefetch?: number
   }
 
   /** A supervisor restarts the worker. Healthy jobs of two queues are running whenever the poison strikes. */
-  async function crashLoop(app: App, bed: TestBed, { setting, maxLosses, prefetch }: Crashes) {
+  async function crashLoop(app: App, bed: TestBed, { maxLosses, prefetch }: Crashes) {
     const seen = { crashes: 0, done: new Set<string>(), lines: [] as string[], named: new Set<string>() }
     const settings = { backoff: { first: 10, max: 10 } }
     const { queues } = client(app)
@@ -106,7 +94,7 @@ describe('a job that crashes its process', () => {
       await queues.open('reports').add(id, { id, maxLosses })
     const start = (): void => {
       const process = bed.spawn(`worker-${seen.crashes}`, async (worker) => {
-        const althing = client(worker, seen.lines, setting)
+        const althing = client(worker, seen.lines)
         const handle = async ({ data }: { readonly data: string }): Promise<void> => {
           await sleep(worker.world, data === 'poison' ? 3_000 : 8_000)
           if (data !== 'poison') return void seen.done.add(data)
@@ -133,8 +121,9 @@ describe('a job that crashes its process', () => {
     'is a dead letter after the third crash, and its neighbours complete (seed %i, prefetch %s)',
     (seed, prefetch) =>
       simulate(async (app, bed) => {
-        const { crashes, done, lines } = await crashLoop(app, bed, { prefetch })
+        const { crashes, done, lines, named } = await crashLoop(app, bed, { prefetch })
         expect([crashes, [...done].sort()]).toEqual([3, ['a', 'b', 'c', 'd', 'e', 'mail']])
+        expect([...named].join()).toContain("'poison' of the queue 'reports' was active in 2 crashes")
         expect(lines.find((line) => /disappeared.*reports/.test(line))).toContain('"poison"')
         expect(await stuck(app)).toMatchObject([
           {
@@ -149,13 +138,6 @@ describe('a job that crashes its process', () => {
 
   test('gets as many more as `maxLosses` allows', () =>
     simulate(async (app, bed) => expect((await crashLoop(app, bed, { maxLosses: 2 })).crashes).toBe(5)))
-
-  test('keeps its ten attempts under an older setting, and is named', () =>
-    simulate(async (app, bed) => {
-      const { crashes, named } = await crashLoop(app, bed, { setting: '0.5' })
-      expect(crashes).toBe(10)
-      expect([...named].join()).toContain("'poison' of the queue 'reports' was active in 2 crashes")
-    }))
 
   test('may wait for another job while it runs alone, and is not blamed after that', () =>
     simulate(async (app, bed) => {

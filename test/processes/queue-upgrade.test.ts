@@ -8,13 +8,15 @@ import { waitFor } from '../levels/wait-for.ts'
 import { jobStorm } from './fire/job-storm.ts'
 import { killAllChildren } from './support/child.ts'
 import { NodeCluster } from './support/node-cluster.ts'
-import { cachedRelease } from './support/previous-release.ts'
+import { cachedRelease, type PreviousRelease } from './support/previous-release.ts'
 import { removeScratchFolders } from './support/scratch-folder.ts'
 
 afterEach(killAllChildren)
 afterAll(removeScratchFolders)
 
-const oldRelease = () => cachedRelease('9de544b')
+const previous = '761f4cb5'
+const importOf = async ({ entry }: PreviousRelease) =>
+  (await import(pathToFileURL(entry).href)) as { open(url: string, options?: object): Promise<Althing> }
 const node = async (script?: string) => ({
   url: (await NodeCluster.startInsecure(1, { script })).url,
   stop: async () => {},
@@ -23,12 +25,6 @@ const node = async (script?: string) => ({
 const engines = [
   { name: 'Redis', unavailable: redisUnavailable(), start: () => RedisServer.start() },
   { name: 'PostgreSQL', unavailable: postgresUnavailable(), start: () => PostgresServer.start() },
-  {
-    name: 'PostgreSQL without its job tables',
-    unavailable: postgresUnavailable(),
-    start: () => PostgresServer.start(),
-    mayMigrate: false,
-  },
   { name: 'a cluster', start: () => node() },
   { name: 'an old node', start: node },
 ]
@@ -76,34 +72,32 @@ class Traffic {
   }
 }
 
-test.for(engines)(
-  'on $name, both releases share a queue and run each job once, in order',
+test.for(engines.flatMap((engine) => ['0.1', '0.7'].map((setting) => ({ ...engine, setting }))))(
+  'on $name, 0.7 with the setting $setting shares a queue, and each job runs once, in order',
   { tags: 'long' },
   async (engine, { skip, onTestFinished }) => {
     if (engine.unavailable !== undefined) return skip(engine.unavailable)
-    const release = await oldRelease()
+    const release = await cachedRelease(previous)
     if ('missing' in release) return skip(release.missing)
-    const old = (await import(pathToFileURL(release.entry).href)) as { readonly open: typeof open }
+    const { open: openOld } = await importOf(release)
     const server = await engine.start(release.command)
     onTestFinished(() => server.stop())
     const traffic = new Traffic()
-    await using first = await old.open(server.url)
-    const url = engine.mayMigrate === false ? await limitedUrl(server as PostgresServer) : server.url
-    await using upgraded = await open(url)
+    await using first = await openOld(server.url, { compatibility: engine.setting })
+    await using upgraded = await open(server.url)
     traffic.work(first, 'old')
     const producers = ['a', 'b'].map((key) => traffic.produce(first, key))
-    await waitFor(() => expect(traffic.completed.old).toBeGreaterThan(2))
     producers.push(...['c', 'd'].map((key) => traffic.produce(upgraded, key)))
-    await waitFor(() => expect(traffic.completed.old).toBeGreaterThan(30))
+    await waitFor(() => expect(traffic.completed.old).toBeGreaterThan(20))
 
-    await using worker = await open(url)
+    await using worker = await open(server.url)
     traffic.work(worker, 'new')
     const last = traffic.work(upgraded, 'new')
     await waitFor(() => expect(traffic.completed.new).toBeGreaterThan(30))
-    await using restarted = await old.open(server.url)
+    await using restarted = await openOld(server.url, { compatibility: engine.setting })
     traffic.work(restarted, 'old')
     producers.push(traffic.produce(restarted, 'e'))
-    await waitFor(() => expect(traffic.completed.new).toBeGreaterThan(150))
+    await waitFor(() => expect(traffic.completed.new).toBeGreaterThan(80))
     // A rollback leaves only the old workers.
     await Promise.all([worker.drain(), last.drain()])
     const { old: before } = traffic.completed
@@ -112,16 +106,56 @@ test.for(engines)(
     await Promise.all(producers)
     await Promise.all([first, upgraded].map(({ queues }) => queues.open('orders').drained()))
     expect(traffic.problems).toEqual([])
-    expect((await upgraded.raw.range({ key: '/althing/queue-home' })).count).toBe(
-      Number(engine.mayMigrate === false),
-    )
+  },
+)
+
+test.for([
+  ...engines.slice(0, 2),
+  {
+    name: 'PostgreSQL without its job tables',
+    unavailable: postgresUnavailable(),
+    start: () => PostgresServer.start(),
+    isLimited: true,
+  },
+])(
+  'on $name, a paused queue of 0.1 moves while 0.7 keeps adding to it',
+  { tags: 'long' },
+  async (engine, { skip, onTestFinished }) => {
+    if (engine.unavailable !== undefined) return skip(engine.unavailable)
+    const [oldest, release] = await Promise.all([cachedRelease('9de544b'), cachedRelease(previous)])
+    if ('missing' in oldest) return skip(oldest.missing)
+    if ('missing' in release) return skip(release.missing)
+    const server = await engine.start(release.command)
+    onTestFinished(() => server.stop())
+    let added = 0
+    {
+      await using althing = await (await importOf(oldest)).open(server.url)
+      const queue = althing.queues.open<number>('orders')
+      await queue.pause()
+      while (added < 60) await queue.add(added++, { key: 'a' })
+    }
+    const url = 'isLimited' in engine ? await limitedUrl(server as PostgresServer) : server.url
+    await using producer = await (await importOf(release)).open(url, { compatibility: '0.7' })
+    const add = async (count: number) => {
+      for (let i = 0; i < count; i++) await producer.queues.open<number>('orders').add(added++, { key: 'a' })
+    }
+    await add(5)
+    await using upgraded = await open(url)
+    const [summaries] = await Promise.all([upgraded.queues.overview.list(), add(30)])
+    expect(summaries).toMatchObject([{ name: 'orders', isPaused: true }])
+    const ran: number[] = []
+    const queue = upgraded.queues.open<number>('orders', settings)
+    queue.process(({ data }) => ran.push(data), { concurrency: 4 })
+    await Promise.all([queue.resume(), add(30)])
+    await queue.drained()
+    expect(ran).toEqual(Array.from({ length: added }, (_, i) => i))
   },
 )
 
 test('every job has its effect once while the nodes are killed and upgraded', { tags: 'long' }, async ({
   skip,
 }) => {
-  const release = await oldRelease()
+  const release = await cachedRelease(previous)
   if ('missing' in release) return skip(release.missing)
   const cluster = await NodeCluster.startInsecure(3, { script: release.command })
   let upgraded = 0
@@ -133,23 +167,4 @@ test('every job has its effect once while the nodes are killed and upgraded', { 
   }
   const report = await jobStorm(cluster.url, { jobs: 1_000, kills: 1, places: 2, killServer })
   expect({ ...report, upgraded }).toMatchObject({ lost: [], doubled: [], dead: 0, upgraded: 3 })
-})
-
-test("a 0.1 client shares the caches of a Redis store that was created with compatibility '0.1'", async ({
-  skip,
-  onTestFinished,
-}) => {
-  const release = await oldRelease()
-  if ('missing' in release) return skip(release.missing)
-  skip(redisUnavailable() !== undefined, redisUnavailable())
-  const old = (await import(pathToFileURL(release.entry).href)) as { readonly open: typeof open }
-  const server = await RedisServer.start()
-  onTestFinished(() => server.stop())
-  await using upgraded = await open(server.url, { compatibility: '0.1' })
-  await using joined = await old.open(server.url)
-  const [ours, theirs] = [upgraded.caches.open('prices'), joined.caches.open('prices')]
-  await ours.set('lamp', 30)
-  expect(await theirs.get('lamp')).toBe(30)
-  await theirs.delete('lamp')
-  await waitFor(async () => expect(await ours.get('lamp')).toBeUndefined())
 })

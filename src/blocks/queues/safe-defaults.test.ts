@@ -21,10 +21,7 @@ async function refusedCall({ world }: App): Promise<() => Promise<string>> {
   return () => policy.run(() => 'paid')
 }
 
-describe.each(['0.4', '0.5'] as const)('with compatibility %s', (release) => {
-  const isSafe = release === '0.5'
-  const run = (body: (app: App) => Promise<void>) => simulate((app) => body(app))
-
+describe('by default', () => {
   test('a job has ten attempts across workers, and its own option wins', () =>
     simulate(async (app) => {
       const hints: unknown[] = []
