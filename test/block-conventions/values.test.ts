@@ -79,7 +79,7 @@ describe.each(Object.entries(trips))('%s', (_, trip) => {
     expect(await trip(await opened(), value)).toEqual(value)
   })
 
-  test.each([new Map([[1, 2]]), Number.NaN, new Date('x')])('refuses %s', async (part) => {
+  test.each([new Error('no'), Number.NaN, new Date('x')])('refuses %s', async (part) => {
     await expect(trip(await opened(), { part })).rejects.toMatchObject({ code: 'invalid-argument' })
   })
 })

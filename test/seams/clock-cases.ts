@@ -78,7 +78,7 @@ export const clockCases: Record<string, ClockCase> = {
   'queues: a result expires': {
     within: swept,
     async start({ queues }, ms) {
-      const queue = queues.open('results', { results: { for: ms } })
+      const queue = queues.open('results', { keepFor: ms })
       queue.process(() => 1)
       const job = await queue.add(1)
       await queue.drained()
@@ -129,7 +129,7 @@ export const clockCases: Record<string, ClockCase> = {
     async start({ actors }, ms, done) {
       const type = actors.open('backoff', {
         state: {},
-        retry: retried(ms),
+        ...retried(ms),
         methods: { run: failingOnce(done) },
       })
       await type.host()

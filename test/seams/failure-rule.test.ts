@@ -39,7 +39,7 @@ async function actorsOf({ actors }: Althing, run: (id: string) => unknown, metho
   const type = actors.open('work', {
     state: {},
     partitions: 1,
-    retry: retries,
+    ...retries,
     methods: { run: (self) => run(self.id), arm: (self) => self.timers.set('run', { after: 1 }) },
   })
   await type.host()
@@ -210,7 +210,7 @@ test('retryAfter takes headers as a plain object', () => {
 
 describe('an order', () => {
   const withOrder = (options: object, body: (shop: Awaited<ReturnType<typeof openShop>>) => Promise<void>) =>
-    simulate(async ({ store, world }) => body(await openShop(new Althing(store, world, newest), options)))
+    simulate(async ({ store, world }) => body(await openShop(new Althing(store, world), options)))
 
   async function openShop({ workflows, world }: Althing, options: object) {
     const provider = { charge: (): unknown => 'paid', refund: (): unknown => null }

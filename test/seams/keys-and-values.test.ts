@@ -103,45 +103,42 @@ describe('values', () => {
 
   type Pair = readonly [sent: unknown, arrives: unknown]
   const same = (value: unknown): Pair => [value, value]
-  const { pair } = fc.letrec<{ pair: Pair }>((tie) => ({
-    pair: fc.oneof(
-      { maxDepth: 3 },
-      fc.string({ unit: 'binary' }).map(same),
-      fc.double({ noNaN: true, noDefaultInfinity: true }).map((n) => same(n + 0)),
-      fc.bigInt(2n ** 53n, 2n ** 64n).map(same),
-      fc.date({ noInvalidDate: true }).map((date): Pair => [date, date.toISOString()]),
-      fc
-        .array(tie('pair'), { maxLength: 4 })
-        .map((all): Pair => [all.map(([a]) => a), all.map(([, b]) => b)]),
-      fc.tuple(fc.string(), tie('pair')).map(([name, [a, b]]): Pair => [{ [name]: a }, { [name]: b }]),
-    ),
-  }))
+  /** RabbitMQ's other readers take plain JSON. */
+  const pairs = (keepsTypes: boolean) =>
+    fc.letrec<{ pair: Pair }>((tie) => ({
+      pair: fc.oneof(
+        { maxDepth: 3 },
+        fc.string({ unit: 'binary' }).map(same),
+        fc.double({ noNaN: true, noDefaultInfinity: true }).map((n) => same(n + 0)),
+        fc.bigInt(2n ** 53n, 2n ** 64n).map(same),
+        fc.date({ noInvalidDate: true }).map((date): Pair => [date, keepsTypes ? date : date.toISOString()]),
+        fc
+          .array(tie('pair'), { maxLength: 4 })
+          .map((all): Pair => [all.map(([a]) => a), all.map(([, b]) => b)]),
+        fc.tuple(fc.string(), tie('pair')).map(([name, [a, b]]): Pair => [{ [name]: a }, { [name]: b }]),
+      ),
+    })).pair
   const edges: Pair[] = [
     same([1e18, 10n ** 18n, -(2n ** 63n), 2 ** 60, '\0', '1000000000000000000\t', null]),
     [
       { price: { toJSON: () => '9.99' }, gone: undefined, list: [undefined] },
       { price: '9.99', list: [null] },
     ],
-    [Buffer.of(1), { type: 'Buffer', data: [1] }],
   ]
 
   test.each(Object.entries(carriers))('%s: exact, as JSON gives it, or refused', async (name, start) => {
     const carry = await start()
+    const keepsTypes = name !== 'RabbitMQ'
     await fc.assert(
-      fc.asyncProperty(pair, async ([sent, arrives]) => {
+      fc.asyncProperty(pairs(keepsTypes), async ([sent, arrives]) => {
         expect(await carry({ field: sent })).toEqual({ field: arrives })
       }),
       { seed: 7, numRuns: 20, examples: edges.map((edge) => [edge]) },
     )
-    const lossy = [Number.NaN, Infinity, new Map([[1, 2]]), new Set([1]), new Error('no'), Promise.resolve()]
-    const isStored = /^(store|atomic|cache)/.test(name)
-    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-    onTestFinished(() => warn.mockRestore())
-    for (const field of isStored ? [] : lossy)
-      expect(await carry({ good: 1, field })).toEqual(JSON.parse(JSON.stringify({ good: 1, field })))
-    if (name === 'queue')
-      expect(warn).toHaveBeenCalledWith(expect.stringContaining('data.field is a Promise'), expect.anything())
-    for (const field of [...(isStored ? lossy : []), 5n, 2n ** 1024n])
+    const typed = [new Map([[1, 2]]), new Set([1]), 5n]
+    for (const field of keepsTypes ? typed : []) expect(await carry({ field })).toEqual({ field })
+    const lossy = [Number.NaN, Infinity, new Error('no'), Promise.resolve(), 2n ** 1024n]
+    for (const field of [...lossy, ...(keepsTypes ? [] : typed)])
       await expect(carry({ field })).rejects.toMatchObject({
         code: 'invalid-argument',
         message: expect.stringContaining('.field is'),
@@ -154,10 +151,12 @@ describe('values', () => {
     expect(message?.data).toEqual({ id: 9007199254740993n })
   })
 
-  test('a result that JSON cannot hold does not fail finished work', async () => {
+  test('a result that JSON cannot hold fails its job, which does not run again', async () => {
     const queue = althing.queues.open('responses')
-    queue.process(() => ({ pending: Promise.resolve() }))
-    expect(await (await queue.add(1)).result()).toEqual({ pending: {} })
+    const handler = vi.fn(() => ({ pending: Promise.resolve() }))
+    queue.process(handler)
+    await expect((await queue.add(1)).result()).rejects.toThrow('result.pending is "a Promise"')
+    expect(handler).toHaveBeenCalledOnce()
   })
 
   test('a checkpoint resumes with the state that was saved', async () => {

@@ -33,7 +33,7 @@ async function openTracked() {
 async function hosted({ actors }: Althing) {
   const type = actors.open('work', {
     state: {},
-    retry: twice,
+    ...twice,
     methods: { run, plan: (self) => self.timers.set('run', { after: 1 }) },
   })
   await type.host()
@@ -47,7 +47,6 @@ async function failJob({ queues }: Althing): Promise<void> {
 }
 
 const neverRetried = [
-  'a tell',
   'a BullMQ processor',
   'a subscriber',
   'a cron run',
@@ -69,7 +68,6 @@ test.each(Object.entries(callbacks).filter(([, { isRethrown }]) => !isRethrown))
 
 test.each<[string, (althing: Althing) => Promise<unknown>]>([
   ['job', failJob],
-  ['step', ({ workflows }) => workflows.open('work', (saga) => saga.step('only', run, twice)).start(1)],
   ['tell', async (althing) => (await hosted(althing)).tell('ada', 'run')],
   ['timer', async (althing) => (await hosted(althing)).call('ada', 'plan')],
   [
@@ -86,6 +84,12 @@ test.each<[string, (althing: Althing) => Promise<unknown>]>([
   const { althing, lines } = await openTracked()
   await start(althing)
   await waitFor(() => expect(lines.map(({ level }) => level)).toEqual(['warn', 'error']))
+})
+
+test('the attempts of a step are warnings, and the run that fails of them is an error', async () => {
+  const { althing, lines } = await openTracked()
+  await althing.workflows.open('work', (workflow) => workflow.step('only', run, twice)).start(1)
+  await waitFor(() => expect(lines.map(({ level }) => level)).toEqual(['warn', 'warn', 'error']))
 })
 
 test.each<[string, (althing: Althing, work: () => unknown) => Promise<unknown>]>([

@@ -38,8 +38,8 @@ const kinds: Record<string, (althing: Althing, options: Options, run: () => void
   },
   step: ({ workflows }, options, run) =>
     workflows.open('work', (saga) => saga.step('only', run, options)).start(null),
-  async actor({ actors }, retry, run) {
-    const type = actors.open('work', { state: {}, partitions: 1, retry, methods: { run } })
+  async actor({ actors }, options, run) {
+    const type = actors.open('work', { state: {}, partitions: 1, ...options, methods: { run } })
     await type.host()
     await type.tell('ada', 'run')
   },

@@ -56,7 +56,7 @@ const waits: Record<string, (althing: Althing) => Wait | Promise<Wait>> = {
     (options) =>
       queues.open('a').receive(options),
   'queue.add to a full queue': ({ queues }) =>
-    twice((options) => queues.open('a', { jobsMax: 1, waitTimeout: '1m' }).add(1, options)),
+    twice((options) => queues.open('a', { maxJobs: 1, waitTimeout: '1m' }).add(1, options)),
   'job.result': async ({ queues }) => {
     const job = await queues.open('a').add(1)
     return (options) => job.result(options)

@@ -30,7 +30,7 @@ function failIfBad({ data }: { readonly data: unknown }): unknown {
 // bull#2799
 test.each(['queue', 'service'])('closing the %s ends waits', (what) =>
   withQueues(async (queues, app) => {
-    const queue = queues.open('mails', { jobsMax: 1, waitTimeout: '1h' })
+    const queue = queues.open('mails', { maxJobs: 1, waitTimeout: '1h' })
     const job = await queue.add(1, { delay: '1h' })
     const waits = [
       job.result(),
@@ -52,7 +52,7 @@ test.each(['queue', 'service'])('closing the %s ends waits', (what) =>
 
 test('a signal ends each wait with aborted', () =>
   withQueues(async (queues, app) => {
-    const queue = queues.open('mails', { jobsMax: 1, waitTimeout: '1h' })
+    const queue = queues.open('mails', { maxJobs: 1, waitTimeout: '1h' })
     const worker = queue.process(() => never)
     await queue.add(1)
     await eventually(app.world, () => expect(worker.active).toBe(1))
@@ -134,7 +134,7 @@ test('a job with the id of a dead one replaces it', () =>
 // bull#1828
 test('an id that is used again keeps its result and refuses duplicates for the full time', () =>
   withQueues(async (queues, { world }) => {
-    const queue = queues.open('mails', { results: { for: '620s' } })
+    const queue = queues.open('mails', { keepFor: '620s' })
     queue.process(failIfBad)
     await queue.add(1, { id: 'ada' })
     await sleep(world, 610_000)
@@ -173,14 +173,14 @@ test('a job that fails while its worker drains keeps its own error', () =>
     await expect(job.result()).rejects.toMatchObject({ details: { reason: 'rejected' } })
   }))
 
-test('close ends a drain that waits for a stuck handler', () =>
+test("the service's close ends a drain that waits for a stuck handler", () =>
   withQueues(async (queues, app) => {
     const queue = queues.open('mails')
     const worker = queue.process(() => never)
     await queue.add(1)
     await eventually(app.world, () => expect(worker.active).toBe(1))
     const end = endOf(app, worker.drain())
-    await worker.close()
+    await queues.close()
     expect(await end).toBe('resolved')
   }))
 

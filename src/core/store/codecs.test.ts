@@ -34,6 +34,8 @@ describe('JSON', () => {
 
   test.each([
     ['a value beside a long number', { id: 2n ** 63n, '\0': '\0', '\0\0x': ['\0\0', '\0x'] }],
+    ['a Date and bytes', { at: [new Date(0)], bytes: Buffer.from('x') }],
+    ['a Map and a small bigint', new Map([[1, 5n]])],
     ['a text that looks like one', '392403281596411905'],
     ['numbers at the edge', [2 ** 53 - 1, 2 ** 53, 2 ** 60, -(2 ** 60), Number.MAX_VALUE, 5e-324, -0]],
     ['a property named __proto__', JSON.parse('{"__proto__": {"a": 12345678901234567}}')],
@@ -47,8 +49,6 @@ describe('JSON', () => {
   })
 
   test.each([
-    ['a Date', { at: [new Date(0)] }],
-    ['bytes', [Buffer.from('x'), Uint8Array.of(1)]],
     ['an object with a form of its own', new URL('http://a.example')],
     ['a gap in a list', [1, undefined, 2]],
     ['a method', { a: () => 1 }],
@@ -59,11 +59,9 @@ describe('JSON', () => {
   const circle: { list: unknown[] } = { list: [] }
   circle.list.push(circle)
   test.each([
-    ['a Map', new Map([[1, 2]]), 'value is "a Map"'],
     ['a promise that nobody awaited', { a: Promise.resolve(1) }, 'value.a is "a Promise"'],
     ['an Error', { a: new Error('lost') }, 'value.a is "an Error"'],
     ['NaN', [Number.NaN], 'value[0] is "NaN"'],
-    ['a small bigint', { a: 5n }, 'value.a is "5n", but must be the plain number 5'],
     ['a circle', circle, 'value.list[0] is "a circular reference"'],
   ])('%s is refused by its place', (_, given, problem) => {
     expect(() => jsonCodec.encode(given)).toThrow(problem)

@@ -21,7 +21,7 @@ test('values that cannot be encoded, or not be read, are errors that name the ke
   await withStore(async (store) => {
     const circle: Record<string, unknown> = {}
     circle.self = circle
-    for (const value of [circle, 1n, undefined])
+    for (const value of [circle, Number.NaN, undefined])
       await expect(store.put('k', value)).rejects.toMatchObject({ code: 'invalid-argument', outcome: 'none' })
     await store.as(textCodec).put('text', 'not JSON')
     await expect(store.as(jsonCodec).get('text')).rejects.toMatchObject({

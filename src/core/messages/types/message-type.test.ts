@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { effort } from '../../../../test/levels/level.ts'
 import { simulate } from '../../block/test-bed.test-support.ts'
@@ -67,9 +67,9 @@ describe('a message type', () => {
 
   test('refuses what readers could not use, naming the field', async () => {
     await expect(first.encode({ total: 'x' } as never)).rejects.toMatchObject({ details: { field: 'total' } })
-    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-    await expect(first.encode({ total: Number.NaN })).rejects.toMatchObject({ details: { field: 'total' } })
-    warn.mockRestore()
+    await expect(first.encode({ total: Number.NaN })).rejects.toMatchObject({
+      details: { field: 'data.total' },
+    })
     const dated = messageType('dated', { schema: z.object({ at: z.date() }) })
     await expect(dated.encode({ at: new Date(0) })).rejects.toMatchObject({ details: { field: 'at' } })
     await expect(first.decode({ data: { total: 1 }, type: 'order.paid' })).rejects.toThrow(

@@ -68,7 +68,7 @@ test('a schedule shows what is due and what runs, is paused, resumed, run now an
   expect(await refusal(`${path}/history?limit=0`)).toMatchObject({ status: 400 })
 
   expect(await bed.json(path, { method: 'DELETE' })).toEqual({ name: 'jobs/report', removed: true })
-  expect(await bed.json(path, { method: 'DELETE' })).toEqual({ name: 'jobs/report', removed: false })
+  expect(await refusal(path, { method: 'DELETE' })).toMatchObject({ status: 404, code: 'not-found' })
   expect(await list()).toEqual([])
   await cron.close()
   await store.close()
