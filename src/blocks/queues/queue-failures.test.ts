@@ -57,7 +57,7 @@ describe('a queue', () => {
         [() => overview.purge('dead', { limit: 1.5 }), invalid('limit')],
         [() => overview.purge('dead', { state: 'failed' as never }), invalid('state')],
         [() => queue.replay({ perSecond: 0 }), invalid('perSecond')],
-        [() => queue.replay({ id, data: 1n }), invalid('data')],
+        [() => queue.replay({ id, data: { amount: Number.NaN } }), invalid('data')],
         [() => queue.replay({ id, data: 'x'.repeat(992 * 1024) }), { code: 'too-large' }],
         [() => queue.add(1, { after: [null as never] }), invalid('after')],
       ] as const)

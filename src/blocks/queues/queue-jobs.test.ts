@@ -124,7 +124,10 @@ describe('adding', () => {
         code: 'invalid-argument',
         details: { field },
       })
-      await expect(queue.add(1n)).rejects.toThrow('data cannot be written as JSON')
+      await expect(queue.add({ amount: Number.NaN })).rejects.toMatchObject({
+        code: 'invalid-argument',
+        details: { field: 'data' },
+      })
       expect(await keysUnder(app.store, '/althing/queues/')).toEqual([])
     })
   })

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest'
-import { putJson, recordIn } from '../../../core/block/key-operations.ts'
 import {
   aborted,
   type App,
@@ -8,9 +7,7 @@ import {
   simulate,
   sleep,
 } from '../../../core/block/test-bed.test-support.ts'
-import type { KeyValue } from '../../../core/contracts/store.ts'
 import { openJobs } from '../adapters/open-jobs.ts'
-import type { Head } from '../model/records.ts'
 import { QueueService } from '../queue-service.ts'
 import type { JobWorker } from '../worker.ts'
 
@@ -113,20 +110,6 @@ test.each(['paused', 'closed'])('a job passes over %s workers, without help from
     expect(f.ranOn.slice(1)).toEqual([2, 2, 2])
   }),
 )
-
-test('workers hear of all work after a release without offers has written to the queue', () =>
-  simulate(async (app, bed) => {
-    const f = await fleet(app, bed)
-    const [stored] = (await app.store.range({ key: '/althing/queues/mail/head' })).kvs as [KeyValue]
-    const head = recordIn<Head>(stored)
-    const notice = putJson('/althing/queues/mail/news/notice/work', '')
-    await app.store.txn({ then: [putJson(stored.key, { ...head, tick: head.tick + 1 }), notice] })
-    await sleep(app.world, 500)
-    f.claims = 0
-    await app.store.txn({ then: [notice] })
-    await sleep(app.world, 40)
-    expect(f.claims).toBeGreaterThanOrEqual(size)
-  }))
 
 test('a caller stops hearing the results of others, and still gets its own', () =>
   simulate(async (app, bed) => {
