@@ -38,7 +38,7 @@ test('workflows are counted from the index, which each sweep repairs by one page
       await workflows.unfinished(),
     ]
     expect(quick.counts).toEqual(whole.counts)
-    expect(quick.transactions.map(({ id }) => id)).toEqual(['parked', 'failing', '0.0'])
+    expect(quick.runs.map(({ id }) => id)).toEqual(['parked', 'failing', '0.0'])
     expect(await countParked(raw, {})).toEqual([{ name: 'or/der', parked: 1 }])
 
     // As a worker of 0.2 writes it, without an index entry.

@@ -9,13 +9,13 @@ const sizes = [10_000, 1_000_000] as const
 
 /** The requests of the console's pages, below `/api/v1/`. */
 const pages = {
-  overview: ['queues', 'transactions?quick=true&limit=0', 'alerts'],
+  overview: ['queues', 'workflows?quick=true&limit=0', 'alerts'],
   keys: ['kv?limit=100&keysOnly=true'],
   'later keys': ['kv?limit=100&keysOnly=true&from=/actors/users/profile/ada5&skipCount=true'],
   actors: ['actors', 'actors/users/ids', 'actors/users/show?id=ada', 'actors/users/dead'],
-  workflows: ['transactions?quick=true'],
-  'workflow search': ['transactions/search?name=approval'],
-  workflow: ['transactions/approval/w/history?last=100'],
+  workflows: ['workflows?quick=true'],
+  'workflow search': ['workflows/search?name=approval'],
+  workflow: ['workflows/approval/w/history?last=100'],
   queue: ['queues', 'queues/mail/jobs', 'queues/mail/jobs?state=waiting', 'queues/mail/jobs/j5000'],
   others: [
     'caches?quick=true',

@@ -6,7 +6,6 @@ import type {
   RunningStep,
   StepContext,
   TransactionOptions,
-  WorkflowContext,
   WorkflowStepOptions,
 } from '../engine/workflow-context.ts'
 
@@ -19,14 +18,14 @@ type StepResult<Result> = unknown extends Result
 export interface StoredSteps {
   /**
    * Runs a function with retries, and returns its result as it was stored: up to 16 MiB, without methods. It runs at
-   * least once, so pass `key` on as an idempotency key. See {@link WorkflowContext.step}.
+   * least once, so pass `key` on as an idempotency key. See `WorkflowContext.step`.
    */
   step<Result>(
     name: string,
     run: (context: RunningStep) => Result | Promise<Result>,
     options?: WorkflowStepOptions<StepResult<Result>>,
   ): Promise<StepResult<Result>>
-  /** Runs a step whose writes to `althing.store` commit together with its result. See {@link WorkflowContext.transaction}. */
+  /** Runs a step whose writes to `althing.store` commit together with its result. See `WorkflowContext.transaction`. */
   transaction<Result>(
     name: string,
     run: (data: StoreChanges, context: StepContext) => Result | Promise<Result>,

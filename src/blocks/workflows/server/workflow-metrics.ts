@@ -86,7 +86,7 @@ export const plugin = blockMetrics({
 function leftFinding({ name, id, setting }: LeftRun): Finding {
   return warning(
     'parked-workflows',
-    `workers of '${name}' are too old for runs that were begun with compatibility '${setting}', such as ${id}`,
+    `workers of '${name}' are too old for runs that need Althing ${setting}, such as ${id}`,
     `run a worker of Althing ${setting} or later until those runs have ended`,
     { subject: `${name} (newer)` },
   )
