@@ -1,4 +1,4 @@
-// `npm run releases [-- OPTIONS]`: builds when needed, then runs earlier releases' tests. See `npm run releases -- --help`.
+// `npm run releases [-- OPTIONS]`: builds when needed, then runs the newest release's examples. See `npm run releases -- --help`.
 import { prepareOrExit } from '../prepare.mjs'
 import { show } from '../run.mjs'
 

@@ -1,53 +1,72 @@
-// The newest release's examples against the current build. Other tests run those that have not changed since.
-import { execFileSync, spawnSync } from 'node:child_process'
-import { basename, join } from 'node:path'
-import { expect, test } from 'vitest'
-import { level } from '../levels/level.ts'
+// The programs of the newest release's manual and starter, unchanged, against the current build. `npm run releases`
+// adds those that need servers, and `types.test.ts` compiles them.
+import { execFile } from 'node:child_process'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import ts from 'typescript-5'
+import { describe, expect, test } from 'vitest'
+import { longUnless } from '../levels/level.ts'
 import { packageFolder } from '../processes/support/package-folder.ts'
 import { newestRelease } from './release-history.ts'
-import { breaksAmong } from './suites/exceptions.ts'
-import { exampleTests } from './suites/public-tests.ts'
+import { quickExamples } from './suites/example-tests.ts'
 import { ReleaseTree } from './suites/release-tree.ts'
+import { extractRelease, releaseUnavailable } from './suites/released-files.ts'
 import { runTests } from './suites/run-tests.ts'
 
 const { commit } = newestRelease
-/** These start servers or search seeds, and take minutes. */
-const slowTests = /^(docs|test\/(processes|conformance))\//
-const inCheckout = { cwd: packageFolder, encoding: 'utf8' } as const
+/** Within this package, so that the programs find it and its dependencies. */
+const inCache = (name: string): string => join(packageFolder, '.cache', 'releases', name)
 
-/** The release's files that have been edited, moved or deleted. */
-function changedFiles(...paths: string[]): string[] {
-  const args = ['diff', '--name-only', '--no-renames', '--diff-filter=a', commit, '--', ...paths]
-  return execFileSync('git', args, inCheckout)
-    .split('\n')
-    .filter((file) => file.endsWith('.ts'))
+const frameworks = ['express', 'fastify', 'hono', 'nest']
+
+const compilerOptions: ts.CompilerOptions = {
+  target: ts.ScriptTarget.ES2023,
+  module: ts.ModuleKind.ESNext,
+  verbatimModuleSyntax: true,
+  rewriteRelativeImportExtensions: true,
+  experimentalDecorators: true,
+  emitDecoratorMetadata: true,
 }
 
-function runsExample(tree: ReleaseTree, test: string, example: string): boolean {
-  if (test.startsWith('docs/')) return example.startsWith(test.slice(0, -basename(test).length))
-  const source = tree.read(test)
-  return source.includes(example) || source.includes(`example('${basename(example, '.ts')}')`)
+/** Builds a service from the starter's sources, with the file names that `althing init` gives them. Returns its tests. */
+function buildService(sources: string, framework: string): string[] {
+  const others = frameworks.filter((each) => each !== framework)
+  const files = readdirSync(sources).filter((file) => !others.some((other) => file.includes(`.${other}.`)))
+  const built = files.map((file) => {
+    const source = readFileSync(join(sources, file), 'utf8').replaceAll(`.${framework}.ts'`, ".ts'")
+    const output = join(sources, file.replace(`.${framework}.`, '.').replace(/ts$/, 'js'))
+    writeFileSync(output, ts.transpileModule(source, { compilerOptions }).outputText)
+    return output
+  })
+  return built.filter((file) => file.endsWith('.spec.js'))
 }
 
-test(`the examples of ${commit} still work`, { timeout: 600_000 }, async ({ skip }) => {
-  if (spawnSync('git', ['cat-file', '-e', commit], inCheckout).status !== 0)
-    skip(`commit ${commit} is not in the history of this clone`)
-  const tree = new ReleaseTree(commit, join(packageFolder, '.cache', 'releases', 'examples'))
-  const tests = tree.files(exampleTests)
-  // The README's example always runs, so that CI notices if this runner breaks.
-  const changed = [
-    'docs/examples/first-steps.ts',
-    ...changedFiles('docs/examples', 'test/documented-examples'),
+describe.skipIf(releaseUnavailable(commit))(`release ${commit}`, () => {
+  test('its examples print what they did', { timeout: 600_000 }, async () => {
+    const tree = new ReleaseTree(commit, inCache('examples'))
+    await tree.link({ hasFixtures: false })
+    const outcomes = await runTests(tree, quickExamples)
+    expect(outcomes.filter(({ state }) => state === 'failed')).toEqual([])
+    expect(outcomes.filter(({ name, state }) => state === 'passed' && name.includes('prints'))).not.toEqual(
+      [],
+    )
+  })
+
+  const services = [
+    ...frameworks.map((framework) => ({ name: framework, template: '.', framework })),
+    { name: 'agents', template: 'agents', framework: 'hono' },
   ]
-  const files = new Set(
-    changed.map(
-      (file) => tests.find((each) => runsExample(tree, each, file)) ?? 'test/documented-examples.test.ts',
-    ),
-  )
-  // Only the slow tests start fixtures, which need a build of the whole release.
-  await tree.link({ hasFixtures: level === 'long' })
-  const chosen = [...files].filter((file) => level === 'long' || !slowTests.test(file))
-  const outcomes = await runTests(newestRelease, tree, chosen)
-  expect(breaksAmong(commit, outcomes)).toEqual([])
-  expect(outcomes.filter(({ state }) => state === 'passed')).not.toEqual([])
+  for (const { name, template, framework } of services)
+    test(`its starter passes its own tests: ${name}`, longUnless(name === 'express'), async () => {
+      const folder = inCache(`starter-${name}`)
+      extractRelease(commit, folder, 'apps/starter')
+      const tests = buildService(join(folder, 'apps/starter', template, 'src'), framework)
+      const { stdout } = await promisify(execFile)(
+        process.execPath,
+        ['--test', '--test-reporter=tap', ...tests],
+        { cwd: folder },
+      ).catch((error: { stdout: string }) => error)
+      expect(stdout).toMatch(/^# pass [1-9]\d*\n# fail 0\n# cancelled 0$/m)
+    })
 })

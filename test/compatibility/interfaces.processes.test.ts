@@ -1,5 +1,5 @@
 // What operators type and programs ask a node for, against `althing dev`.
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, test } from 'vitest'
 import { command, killAllChildren } from '../processes/support/child.ts'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
 import { breaks } from './breaks.ts'
@@ -7,7 +7,8 @@ import type { Contents } from './contents.ts'
 import { documentOf, fromCompact, type OperationForm, operationForms } from './http-forms.ts'
 import { answersToCalls, answersToCommands, blockCalls, type Metric, metricsOf } from './node-answers.ts'
 import { NodeOfRelease } from './node-of-release.ts'
-import { readJson, releases } from './stored-data.ts'
+import { expectOnlyRemovals, removals } from './removals.test-support.ts'
+import { newestRecording, readJson } from './stored-data.ts'
 
 let node: NodeOfRelease
 let forms: Readonly<Record<string, OperationForm>>
@@ -30,38 +31,43 @@ afterAll(async () => {
   removeScratchFolders()
 })
 
-describe.each(releases)('since %s, the HTTP API still has', (release) => {
-  const before = operationForms(fromCompact(readJson<Contents>(`${release}/openapi.json`)))
+const recorded = <T = Contents>(name: string): T => readJson<T>(`${newestRecording}/${name}.json`)
+const lacking = (wanted: readonly string[], given: readonly string[]): string[] =>
+  wanted.filter((each) => !given.includes(each))
 
-  test.each(Object.entries(before))('%s', (name, { takes, demands, answers }) => {
-    const now = forms[name] ?? { takes: [], demands: [], answers: [] }
-    expect(now.takes).toEqual(expect.arrayContaining([...takes]))
-    expect(now.answers).toEqual(expect.arrayContaining([...answers]))
-    expect(now.demands.filter((each) => !demands.includes(each))).toEqual([])
+describe(`since ${newestRecording}`, () => {
+  test('the HTTP API has kept its routes and their fields', () => {
+    const before = operationForms(fromCompact(recorded('openapi')))
+    const found = Object.entries(before).flatMap(([name, { takes, demands, answers }]) => {
+      const now = forms[name]
+      if (now === undefined) return [`${name}: is gone`]
+      return [
+        ...lacking(takes, now.takes).map((each) => `${name}: no longer takes ${each}`),
+        ...lacking(answers, now.answers).map((each) => `${name}: no longer answers ${each}`),
+        ...lacking(now.demands, demands).map((each) => `${name}: demands ${each}`),
+      ]
+    })
+    expectOnlyRemovals(found, removals.routes)
   })
-})
 
-describe.each(releases)('since %s, the metric is still there:', (release) => {
-  test.each(Object.entries(readJson<Readonly<Record<string, Metric>>>(`${release}/metrics.json`)))(
-    '%s',
-    (name, { kind, labels }) => {
-      expect(metrics[name]?.kind).toBe(kind)
+  test('the metrics have kept their kinds and labels', () => {
+    const before = recorded<typeof metrics>('metrics')
+    const found = Object.entries(before).flatMap(([name, { kind, labels }]) => {
+      const now = metrics[name]
+      if (now?.kind !== kind) return [`${name}: is no longer a ${kind}`]
       // Some have no values yet.
-      if (metrics[name]?.labels.length !== 0)
-        expect(metrics[name]?.labels).toEqual(expect.arrayContaining([...labels]))
-    },
-  )
-})
-
-describe.each(releases)('since %s, the answer is as before to', (release) => {
-  test.each(Object.entries(readJson<Contents>(`${release}/http-answers.json`)))('%s', (call, answer) => {
-    expect(breaks(answer, toCalls[call])).toEqual([])
+      return now.labels.length === 0
+        ? []
+        : lacking(labels, now.labels).map((label) => `${name}: lacks ${label}`)
+    })
+    expectOnlyRemovals(found, removals.metrics)
   })
 
-  test.each(Object.entries(readJson<Contents>(`${release}/command-answers.json`)))(
-    'althing %s',
-    (line, answer) => {
-      expect(breaks(answer, toCommands[line])).toEqual([])
-    },
-  )
+  test('the HTTP API answers as before', () => {
+    expectOnlyRemovals(breaks(recorded('http-answers'), toCalls), removals.routeAnswers)
+  })
+
+  test('the commands answer as before', () => {
+    expectOnlyRemovals(breaks(recorded('command-answers'), toCommands), removals.commandAnswers)
+  })
 })

@@ -112,8 +112,8 @@ export const blockCalls: readonly string[] = [
   'POST /compute/tasks {"task":"double","id":"7"}',
   'DELETE /compute/tasks/7',
   'POST /caches/users/clear {}',
-  'GET /transactions',
-  'GET /transactions/order/nothing',
+  'GET /workflows',
+  'GET /workflows/order/nothing',
   'GET /streams/jobs/nothing',
   'GET /shards/nothing',
 ]

@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import type { Althing, Blobs, BlockAdmin } from 'althing'
+import type { Althing, Blobs } from 'althing'
+import type { BlockAdmin } from 'althing/contracts'
 import { scratchFolder } from '../processes/support/scratch-folder.ts'
 import {
   asClient,

@@ -12,7 +12,7 @@ import { type Contents, readAll, testMasterKey } from './contents.ts'
 import { commandForms } from './command-forms.ts'
 import { compactDocument, documentOf } from './http-forms.ts'
 import { answersToCalls, answersToCommands, blockCalls, metricsOf } from './node-answers.ts'
-import { answersOf, operator, setUp } from './node-contents.ts'
+import { answersOf, operator, setUp, tokenOf } from './node-contents.ts'
 import { done, NodeOfRelease } from './node-of-release.ts'
 import { recordedSetUps, singleServer, tableSetUps } from './outside-servers.ts'
 import { declarationsOf, reachable } from './public-types.ts'
@@ -67,6 +67,8 @@ async function recordNode(): Promise<void> {
   }
   const contents = await readAll(althing)
   const answers = await answersOf(node, String(token))
+  if (token !== tokenOf('root', answers))
+    throw new Error('neutral-machine.mjs no longer sets the secrets of tokens')
   await node.kill()
   abandon(althing)
   const packed = packFolder(data)

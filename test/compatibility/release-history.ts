@@ -2,15 +2,13 @@ export interface PastRelease {
   readonly commit: string
   /** Its number in the changelog. Up to 0.3.0, every package called itself 0.1.0. */
   readonly version?: string
-  /** The value of `ALTHING_COMPATIBILITY` that its programs need. */
-  readonly compatibility?: string
 }
 
 /** Oldest first. `npm run release` adds the next. */
 export const releaseHistory: readonly PastRelease[] = [
-  { commit: 'd5745e6', compatibility: '0.1' },
-  { commit: '9de544b', version: '0.1.0', compatibility: '0.1' },
-  { commit: 'e6541b5', version: '0.2.0', compatibility: '0.2' },
+  { commit: 'd5745e6' },
+  { commit: '9de544b', version: '0.1.0' },
+  { commit: 'e6541b5', version: '0.2.0' },
   { commit: '90648135', version: '0.3.0' },
   { commit: '5f4eb5b7', version: '0.4.0' },
   { commit: '3928da52', version: '0.5.0' },

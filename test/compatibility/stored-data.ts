@@ -25,7 +25,7 @@ export const releases: readonly string[] = releaseHistory.map(({ commit }) => `r
 /** Only the newest release's interfaces are kept: its types, commands, routes and metrics. */
 export const newestRecording = `releases/${newestRelease.commit}`
 
-/** Recordings of formats that are newer than the last release. They cover at most a folder and {@link unreleasedEngines}. */
+/** Recordings from between two releases. They cover at most a folder and {@link unreleasedEngines}. */
 export const unreleased = (): string[] =>
   readdirSync(join(testdata, 'unreleased')).map((commit) => `unreleased/${commit}`)
 export const unreleasedEngines = ['postgres-alone', 'redis']

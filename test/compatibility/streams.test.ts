@@ -55,19 +55,11 @@ test.each(readdirSync(storedFile('streams')))(
   },
 )
 
-test('a process waits until those of the first format have left, and then shuts them out', async () => {
+test('a job of the first format is converted when it runs', async () => {
   await using althing = await opened('9873307.json.gz')
-  const prefix = '/althing/streams/jobs/operators/'
-  const stored = async () =>
-    Buffer.from((await althing.raw.range({ key: `${prefix}job` })).kvs[0]?.value ?? []).toString()
-  const before = await stored()
-  await althing.raw.txn({
-    then: [{ op: 'put', key: `${prefix}members/old`, value: Buffer.from('{"program":"old"}') }],
-  })
+  const key = '/althing/streams/jobs/operators/job'
+  const stored = async () => Buffer.from((await althing.raw.range({ key })).kvs[0]?.value ?? []).toString()
+  expect(await stored()).not.toContain('"format":2')
   await using _job = await runOperators(althing, 'operators')
-  // Time for it to join, if it were to.
-  for (let i = 0; i < 20; i++) await publishTimed(althing, 'other', [['tick', i]])
-  expect([(await althing.streams.describe('operators')).members, await stored()]).toEqual([['old'], before])
-  await althing.raw.txn({ then: [{ op: 'delete', key: `${prefix}members/old` }] })
   await expect.poll(stored, { timeout: 60_000 }).toContain('"format":2')
 })

@@ -53,6 +53,16 @@ test.each(breaking)('finds the break from "%s" to "%s"', (before, now, found) =>
   expect(comparison.breaksOf(fileOf(before, now))).toEqual([found])
 })
 
+test('an expected break hides no other, and causes none in a union', () => {
+  const declared = (form: string) => new Map([['a.d.ts', `export declare function f(o: ${form}): void`]])
+  const program = new DeclarationProgram({
+    before: declared('{ a: false | { old?: 1; older?: 1 }; b?: 1 }'),
+    now: declared('{ a: false | { fresh?: 1 } }'),
+  })
+  const isExpected = (line: string) => /\.old(er)?: is gone$/.test(line)
+  expect(new TypeComparison(program, isExpected).breaksOf('a.d.ts')).toEqual(['f(o).b: is gone'])
+})
+
 test.each(harmless)('lets "%s" become "%s"', (before, now) => {
   expect(comparison.breaksOf(fileOf(before, now))).toEqual([])
 })

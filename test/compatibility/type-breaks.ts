@@ -13,13 +13,16 @@ const nothing = ts.TypeFlags.Undefined | ts.TypeFlags.Null | ts.TypeFlags.Void
 export class TypeComparison {
   readonly #program: DeclarationProgram
   readonly #checker: ts.TypeChecker
+  readonly #isExpected: (line: string) => boolean
   /** Types refer to each other in circles. A pair that is being compared has no breaks yet. */
   readonly #found = new Map<string, readonly string[]>()
   /** Pairs of generic types whose members are being compared. */
   readonly #expanding = new Set<string>()
   readonly #ids = new Map<ts.Type, number>()
 
-  constructor(program: DeclarationProgram) {
+  /** An expected break is dropped where it is found, so it does not also show in each union that contains its type. */
+  constructor(program: DeclarationProgram, isExpected = (_line: string) => false) {
+    this.#isExpected = isExpected
     this.#program = program
     this.#checker = program.checker
   }
@@ -63,10 +66,11 @@ export class TypeComparison {
     const known = this.#found.get(pair)
     if (known !== undefined) return known
     this.#found.set(pair, [])
-    const found =
+    const all =
       before.isUnion() || now.isUnion()
         ? this.#unions(before, now, use, place)
         : this.#single(before, now, use, place)
+    const found = all.filter((line) => !this.#isExpected(line))
     this.#found.set(pair, found)
     return found
   }

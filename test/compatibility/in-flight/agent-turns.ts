@@ -86,7 +86,8 @@ async function lateAgentOf({ workflows }: Althing, durable: typeof Durable) {
     'late-tool',
     async (workflow) => {
       const prepareCall = <Call extends object>(call: Call) => ({ ...call, tools })
-      const agent = new ToolLoopAgent(durable(workflow, { model, prepareCall }))
+      const settings = durable(workflow, { model, prepareCall })
+      const agent = new ToolLoopAgent(settings)
       const text = await (await agent.stream({ prompt: 'Pay it' })).text
       workflow.setState('answered')
       await workflow.waitFor('go')

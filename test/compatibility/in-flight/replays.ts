@@ -334,6 +334,6 @@ export const signalBeforeFirstTask: Scenario = {
       assert.deepEqual(await runs.result(id), [id, 'größe', 'new'])
     }
     await assert.rejects(runs.result('cancelled'), { code: 'failed' })
-    assert.equal((await runs.status('cancelled')).reason, 'cancelled')
+    assert.equal((await runs.status('cancelled')).runState, 'cancelled')
   },
 }
