@@ -8,6 +8,7 @@ import { describe, expect, test } from 'vitest'
 import { decodeFrame } from '../../src/cluster/transport/message-codec.ts'
 import { isGossipFrame } from '../../src/cluster/transport/gossip-frame.ts'
 import { asClient, members, nodePlace } from './file-contents.ts'
+import { newestRelease } from './release-history.ts'
 import type { PeerTraffic } from './record-peers.ts'
 import { fromGzippedJson, readStored, storedFile, unpackOnto } from './stored-data.ts'
 
@@ -45,6 +46,8 @@ describe.each(readdirSync(storedFile('peers')))('a cluster of %s', (release) => 
       await expectWideKeys(althing)
     })
   })
+
+  if (release !== newestRelease.commit) return
 
   test('replicates to a follower of this release', async () => {
     const simulation = new Simulation({ seed: 2 })

@@ -21,6 +21,15 @@ export const importOf = <Module = typeof current>(
   folder = '.',
 ): Promise<Module> => moduleOf(commit, context, `${folder}/index.js`)
 
+/** Before 0.5, `topics.open` had another name. */
+export function topicOf(
+  { topics }: current.Althing,
+  name: string,
+): ReturnType<current.Althing['topics']['open']> {
+  const earlier = topics as Partial<typeof topics> & { topic?: typeof topics.open }
+  return earlier.topic?.(name) ?? topics.open(name)
+}
+
 /** A file of a release's build. Skips the test in a clone without that commit. */
 export async function moduleOf<Module>(commit: string, { skip }: Skipping, file: string): Promise<Module> {
   const release = await cachedRelease(commit)

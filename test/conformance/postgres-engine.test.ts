@@ -158,10 +158,8 @@ describe.skipIf(postgresUnavailable() !== undefined)('the engine of PostgreSQL',
     })
     await server.restart()
     await using(options, async (store) => {
-      expect(await store.range({ key: 'k', end: 'l', countOnly: true })).toMatchObject({
-        revision,
-        count: 50,
-      })
+      const { kvs } = await store.range({ key: 'k', end: 'l' })
+      expect([kvs.length, Math.max(...kvs.map(({ modRevision }) => modRevision))]).toEqual([50, revision])
     })
   })
 

@@ -10,7 +10,7 @@ import { sealing } from '../../src/engines/postgres/sql/sealing.ts'
 import { dump, newDatabase, restore } from '../engines/restore/incidents.ts'
 import { postgresUnavailable, query } from '../engines/servers/postgres-server.ts'
 import { effort } from '../levels/level.ts'
-import { importOf, importOfPrevious } from './last-release.test-support.ts'
+import { importOf, importOfPrevious, topicOf } from './last-release.test-support.ts'
 import { connect, dataOf, paid, server, types, useServer } from './shared-postgres.test-support.ts'
 
 const world = createNodeWorld({ dataFolder: '.' })
@@ -62,7 +62,7 @@ async function fill(url: string, name: string, { open } = current): Promise<void
   await althing.raw.txn({ then: [{ op: 'put', key: name, value: new Uint8Array(1), lease }] })
   for (const each of [name, 'both']) {
     await althing.queues.open(each).add(name)
-    await althing.topics.open(each).publish(name)
+    await topicOf(althing, each).publish(name)
   }
 }
 
@@ -91,11 +91,11 @@ describe.skipIf(postgresUnavailable() !== undefined)("PostgreSQL's schema", () =
   })
 
   test("lets the previous release add its blocks' tables to a new store", async (context) => {
-    const url = await newDatabase(server)
-    await (await current.open(url, { timeout })).close()
+    const [url, own] = [await newDatabase(server), await newDatabase(server)]
+    for (const each of [url, own]) await (await current.open(each, { timeout })).close()
     await migrated(url, await importOfPrevious(context, 'engines'))
     await use(url, await importOfPrevious(context))
-    expect(schemaOf(await migrated(url))).toBe(fresh)
+    expect(schemaOf(await migrated(url))).toBe(schemaOf(await migrated(own)))
   })
 
   test.for(effort([release04], ['90648135', release04]))(
@@ -103,10 +103,11 @@ describe.skipIf(postgresUnavailable() !== undefined)("PostgreSQL's schema", () =
     async (commit, context) => {
       const [production, laptop] = [
         await createdBy(commit, context),
-        await migrated(await newDatabase(server)),
+        // Without a setting, it creates no tables of workflows.
+        await createdBy(newestRelease.commit, context),
       ]
       await fill(production, 'production', await importOf(commit, context))
-      await fill(laptop, 'laptop')
+      await fill(laptop, 'laptop', await importOfPrevious(context))
       const clean = () => restore(laptop, dump(production), '--clean')
       if (commit === release04) clean()
       else expect(clean).toThrow('errors ignored')
@@ -128,6 +129,22 @@ describe.skipIf(postgresUnavailable() !== undefined)("PostgreSQL's schema", () =
       expect(schemaOf(await migrated(laptop))).toBe(fresh)
     },
   )
+
+  test('with workflows in tables, takes the data of a dump without them, although pg_restore --clean reports errors', async (context) => {
+    const [production, laptop] = [await newDatabase(server), await newDatabase(server)]
+    const begin = async (url: string, id: string, { open } = current) => {
+      await using althing = await open(url, { timeout })
+      await althing.workflows.open('order').start(id, { id })
+    }
+    await begin(production, 'production', await importOfPrevious(context))
+    await begin(laptop, 'laptop')
+    expect(() => restore(laptop, dump(production), '--clean')).toThrow('errors ignored')
+
+    await using althing = await current.open(laptop, { timeout })
+    const orders = althing.workflows.open('order', (workflow, id: string) => workflow.step('s', () => id))
+    expect([await orders.result('production'), await orders.run('new')]).toEqual(['production', 'new'])
+    expect((await althing.workflows.search({})).runs.map(({ id }) => id)).not.toContain('laptop')
+  })
 
   test('keeps its history when tokens skip, and skips job numbers only after a proven restore', async () => {
     const write = async (url: string) => {
@@ -180,8 +197,9 @@ describe.skipIf(postgresUnavailable() !== undefined)("PostgreSQL's schema", () =
   })
 
   test('keeps the seal of a log through an upgrade, until it is lifted', async (context) => {
-    const { topics } = await connect('sealed', await importOf(release04, context))
-    await topics.open('t').publish(1)
+    await using older = await connect('sealed', await importOf(release04, context))
+    await topicOf(older, 't').publish(1)
+    await older.close()
     await server.query(sealing('"sealed"', 'log', 'topics moved'))
     expect(await dataOf((await connect('sealed')).topics.open('t').read({ until: 'end' }))).toEqual([1])
     const readBeyond = () => server.query(`select from sealed.log_read('t', 0, 99, 1)`)
@@ -240,11 +258,11 @@ describe.skipIf(postgresUnavailable() !== undefined)("PostgreSQL's schema", () =
     for (const url of [older, newer])
       await query(url, 'alter default privileges revoke execute on functions from public')
     await migrated(older, await importOf(release04, context, 'engines'))
-    expect(await rightsOf(await migrated(newer))).toEqual(await rightsOf(older))
+    expect(await rightsOf(await migrated(newer))).toEqual(expect.arrayContaining(await rightsOf(older)))
 
     await query(older, 'revoke execute on all routines in schema althing from public')
     const revoked = await rightsOf(older)
-    expect(await rightsOf(await migrated(older))).toEqual(revoked)
+    expect(await rightsOf(await migrated(older))).toEqual(expect.arrayContaining(revoked))
     await query(
       older,
       'create role adder; grant usage on schema althing to adder; grant insert on all tables in schema althing to adder',

@@ -4,7 +4,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { all } from '../../src/blocks/topics/changed-log.test-support.ts'
 import type { RangeRequest, Store } from '../../src/core/contracts/store.ts'
 import { postgresUnavailable } from '../engines/servers/postgres-server.ts'
-import { importOf03, importOfPrevious, type Skipping } from './last-release.test-support.ts'
+import { importOf03, importOfPrevious, type Skipping, topicOf } from './last-release.test-support.ts'
 import {
   connect,
   dataOf,
@@ -35,7 +35,7 @@ async function stallCommits(): Promise<() => Promise<void>> {
 async function connectWithoutMarks(schema: string, context: Skipping): Promise<current.Althing> {
   if ((await numberOf(`select count(*) from pg_namespace where nspname = '${schema}'`)) === 0) {
     await using first = await connect(schema, await importOf03(context))
-    await Promise.all([first.topics.open('first').publish(1), first.queues.open('first').add(1)])
+    await Promise.all([topicOf(first, 'first').publish(1), first.queues.open('first').add(1)])
   }
   const dump = await session(`begin; lock table ${schema}.meta in access share mode`)
   const althing = await connect(schema, await importOfPrevious(context))
@@ -261,8 +261,8 @@ describe.skipIf(postgresUnavailable() !== undefined)('shared syncs on PostgreSQL
   })
 
   test('a published schema gets new tables only from migratePostgres', async ({ skip }) => {
-    const use = ({ queues, topics }: current.Althing) =>
-      Promise.all([queues.open('q').add(1), topics.open('t').publish(1)])
+    const use = (althing: current.Althing) =>
+      Promise.all([althing.queues.open('q').add(1), topicOf(althing, 't').publish(1)])
     const columns = () =>
       numberOf(`select count(*) from information_schema.columns where table_schema = 'published'`)
     await using first = await connect('published', await importOf03({ skip }))

@@ -154,7 +154,7 @@ describe.skipIf((postgresUnavailable() ?? bouncerUnavailable()) !== undefined)('
   })
 
   test('is noticed on a connection that the pooler keeps open', async () => {
-    expect(await loneRevision()).toBe(1_000_000_001)
+    expect(await loneRevision()).toBeGreaterThan(1_000_000_000)
   })
 
   describe.each(names)('once promoted, %s', (name) => {

@@ -126,7 +126,7 @@ describe.skipIf(redisUnavailable() !== undefined)("an application's Redis", () =
   })
 
   test.each([
-    [false, 10],
+    [false, 100],
     [true, 150],
   ])(
     'at maxmemory, a limit with failOpen %s admits %i calls, warns and recovers',

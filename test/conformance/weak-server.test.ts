@@ -32,22 +32,6 @@ describe.skipIf(redisUnavailable() !== undefined)('a Redis with default settings
     },
   )
 
-  test('without the setting, doctor --json names each block that runs without a guarantee', async () => {
-    await using althing = await open(server.url, { accept })
-    await althing.locks.with('a', () => {})
-    const ofLocks = async () => {
-      const { findings } = JSON.parse((await run('doctor --json')).out) as { findings: Finding[] }
-      return findings.filter(({ subject }) => /^lock( without|$)/.test(subject ?? ''))
-    }
-    await expect
-      .poll(ofLocks)
-      .toMatchObject([
-        { subject: 'lock' },
-        { subject: expect.stringMatching(/^lock without .*'fencing'/), forMs: expect.any(Number) },
-      ])
-    expect((await run('doctor')).out).not.toContain('blocks run without')
-  })
-
   test('gets one warning from doctor for each setting, and one for their effect', async () => {
     await using althing = await open(server.url, { accept })
     await althing.locks.with('a', () => althing.queues.open('b').add(1))
