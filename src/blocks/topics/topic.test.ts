@@ -292,7 +292,7 @@ describe('a topic', () => {
     ['partitions', { partitions: 101 }],
     ['retention.time', { retention: { time: 'a week' } }],
     ['days', { retention: { days: 7 } }],
-    ['retention', { retention: '7d' }],
+    ['retention', { retention: true }],
     ['acks', { acks: 'all' }],
     ['partitioner', { partitioner: 'hash' }],
     ['schema', { schema: {} }],

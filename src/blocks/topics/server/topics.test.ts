@@ -125,20 +125,21 @@ describe('topics of a cluster', () => {
     })
   })
 
-  test('a new topic waits for a founder that has not started yet', async () => {
+  test('a new topic works before a founder has started, which then gets its replica', async () => {
     const cluster = new GrowingCluster(1, 3, small)
     cluster.processOf(3).crash('kill')
     await cluster.client(async (world) => {
       const store = cluster.store(world)
       const log = await store.openLog()
       await eventually(world, 'two have a leader', () => cluster.leader !== undefined)
-      const create = () => log.create({ name: 'orders', partitions: 1 })
-      expect(await failureOf(create())).toMatchObject({
-        retryable: true,
-        message: expect.stringContaining('nodes 3'),
-      })
+      await log.create({ name: 'orders', partitions: 1 })
+      await append(log, 0, 30)
       cluster.processOf(3).start()
-      await create()
+      await eventually(world, 'node 3 has a replica', () => copyOn(cluster, 3) !== undefined)
+      await eventually(world, 'the partition has a leader', () => leaderOf(cluster) !== 0)
+      cluster.processOf(1).crash('kill')
+      await append(log, 30, 40)
+      expect(await readAll(log)).toEqual(numbers(0, 40))
       await store.close()
     })
   })
