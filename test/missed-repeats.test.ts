@@ -46,7 +46,7 @@ async function afterDowntime(
 const all = [1, 2, 3, 4, 5]
 
 describe.each(['queue', 'workflow'] as const)("a %s's repeat", (kind) => {
-  test.each([
+  test.each<[RepeatOption, number, number[]]>([
     [{}, 90_000, [4, 5]],
     [{ missed: 'run-once' }, 90_000, [4, 5]],
     [{ missed: 'skip' }, 90_000, [5]],
@@ -60,7 +60,7 @@ describe.each(['queue', 'workflow'] as const)("a %s's repeat", (kind) => {
     }),
   )
 
-  test.each([{ missed: 'all' }, { maxMissed: 0 }, { maxMissed: 501 }])('refuses %j', (wrong) =>
+  test.each([{ missed: 'all' as never }, { maxMissed: 0 }, { maxMissed: 501 }])('refuses %j', (wrong) =>
     simulate(async ({ store, world }) => {
       const althing = new Althing(store, world)
       await expect(kinds[kind].repeat(althing, { every: '1m', ...wrong })).rejects.toMatchObject({

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { pause } from '../../core/contracts/waiting.ts'
+import { interrupt } from '../../core/block/interrupt.ts'
 import { putJson } from '../../core/block/key-operations.ts'
 import { aborted, type App, keysUnder, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { QueueService } from '../queues/queue-service.ts'
@@ -74,7 +75,8 @@ describe('a task', () => {
 
   test.each([
     ['drain', 'a'],
-    ['close', 'b'],
+    ['close', 'a'],
+    [interrupt, 'b'],
   ] as const)('loses no attempt when its worker is told to %s', (how, expected) =>
     simulate(async (app) => {
       const { compute, workers } = await poolOf(app, (_, context) =>
