@@ -12,7 +12,7 @@ export const errorCodes = {
    */
   aborted: { retryable: false },
   /**
-   * No answer came within `timeoutMs` (by default 5 seconds, for blobs 30).
+   * No answer came within `timeout` (by default 5 seconds, for blobs 30).
    * Remedy: Check `outcome`, then try again.
    */
   timeout: { retryable: true },
