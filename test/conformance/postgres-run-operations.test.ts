@@ -10,6 +10,7 @@ import { runFormatOf } from '../../src/blocks/workflows/storage/run-tables.ts'
 import { Service } from '../../src/core/block/service.ts'
 import { prefixRange } from '../../src/core/base/bytes.ts'
 import { decorated } from '../../src/core/base/decorated.ts'
+import { commandOptions } from '../../src/core/contracts/format-level.ts'
 import { openDumpSource } from '../../src/engines/postgres/dump-source.ts'
 import { dump, newDatabase, restore } from '../engines/restore/incidents.ts'
 import { asApplication, profiles, startHosted } from '../engines/servers/hosted-postgres.ts'
@@ -20,10 +21,17 @@ const world = createNodeWorld({ dataFolder: '.' })
 const large = 'x'.repeat(200_000)
 const notes = ['c', 'a', 'b']
 
-async function opened(url: string, compatibility: '0.5' | '0.6' = '0.6'): Promise<Althing> {
-  const althing = await open(url, { compatibility, timeout: '2m' })
+async function opened(url: string, options = {}): Promise<Althing> {
+  const althing = await open(url, { timeout: '2m', ...options })
   onTestFinished(() => althing.close())
   return althing
+}
+
+/** Creates the schema without the tables of workflows, as earlier releases did. */
+async function createWithoutRunTables(url: string): Promise<void> {
+  await using command = await open(url, { timeout: '2m', ...commandOptions })
+  await command.queues.open('mail').counts()
+  expect(await hasTables(url)).toBe(false)
 }
 
 const valueOf = async (url: string, expression: string) =>
@@ -86,7 +94,7 @@ async function seed(althing: Althing): Promise<void> {
 
 /** Finishes those runs. */
 async function expectWhole(althing: Althing): Promise<void> {
-  const found = async (by: object) => (await althing.workflows.search(by)).transactions.map(({ id }) => id)
+  const found = async (by: object) => (await althing.workflows.search(by)).runs.map(({ id }) => id)
   expect(await found({ tags: ['vip'], order: 'newest' })).toEqual(['done'])
   expect(await found({ state: 'failed' })).toEqual(['failed'])
   const { order, calls } = define(althing, true)
@@ -115,9 +123,9 @@ describe.skipIf(postgresUnavailable() !== undefined)("operations on PostgreSQL's
   })
   afterAll(() => server?.stop())
 
-  async function seeded(compatibility?: '0.5') {
+  async function seeded() {
     const url = await newDatabase(server)
-    const althing = await opened(url, compatibility)
+    const althing = await opened(url)
     await seed(althing)
     return { url, althing }
   }
@@ -160,12 +168,12 @@ describe.skipIf(postgresUnavailable() !== undefined)("operations on PostgreSQL's
 
   test('a migration finds the runs in both places during an upgrade, and leaves a new store on keys', async () => {
     const url = await newDatabase(server)
-    const old = await opened(url, '0.5')
+    const old = await opened(url, commandOptions)
     await old.workflows.open('echo', async (_, text: string) => text).run('in keys', { id: 'old' })
     await (await runFormatOf(old.raw))?.raise(false)
     await seed(await opened(url))
     const newUrl = await newDatabase(server)
-    await migrate(old, await opened(newUrl, '0.5'))
+    await migrate(old, await opened(newUrl, commandOptions))
     const target = await opened(newUrl)
     expect([await runsIn(url), await isRaised(newUrl)]).toEqual([5, false])
     expect(await target.workflows.open('echo').result('old')).toBe('in keys')
@@ -244,7 +252,7 @@ describe.skipIf(postgresUnavailable() !== undefined)("operations on PostgreSQL's
 
   test('runs from before the restore of an older dump do not come back at the next upgrade', async () => {
     const url = await newDatabase(server)
-    await migratePostgres(world, { url })
+    await createWithoutRunTables(url)
     const saved = dump(url, '--schema=althing')
     const althing = await opened(url)
     await althing.workflows.open('idle').start(undefined, { id: '1' })
@@ -259,7 +267,7 @@ describe.skipIf(postgresUnavailable() !== undefined)("operations on PostgreSQL's
     const url = await newDatabase(server)
     const as = (role: string) => url.replace('postgres@', `${role}@`)
     await query(url, 'create schema althing authorization first')
-    await migratePostgres({ ...world, compatibility: '0.6' }, { url: as('first') })
+    await migratePostgres(world, { url: as('first') })
     const tables = await query(url, `select tablename from pg_tables where schemaname = 'althing'`)
     const changes = tables.map(({ tablename }) => `alter table althing.${String(tablename)} owner to second;`)
     await query(url, `alter schema althing owner to second; ${changes.join('')}`)
@@ -267,17 +275,13 @@ describe.skipIf(postgresUnavailable() !== undefined)("operations on PostgreSQL's
     expect(await query(as('second'), 'select id from althing.workflow_runs')).toEqual([{ id: '1' }])
   })
 
-  test("migratePostgres and its script add the tables only for '0.6', and never raise the level", async () => {
+  test('migratePostgres and its script add the tables, and never raise the level', async () => {
     const [url, scripted] = [await newDatabase(server), await newDatabase(server)]
-    const newest = { ...world, compatibility: '0.6' } as const
-    expect(await postgresMigrationSql(world, { url })).not.toContain('run_migrations')
     await migratePostgres(world, { url })
-    expect(await hasTables(url)).toBe(false)
-    await migratePostgres(newest, { url })
-    await query(scripted, await postgresMigrationSql(newest, { url: scripted }))
+    await query(scripted, await postgresMigrationSql(world, { url: scripted }))
     for (const each of [url, scripted]) {
       expect([await hasTables(each), await isRaised(each)]).toEqual([true, false])
-      expect(await postgresMigrationSql(newest, { url: each })).toBe('')
+      expect(await postgresMigrationSql(world, { url: each })).toBe('')
     }
     await query(url, 'comment on function althing.commit_runs is null')
     expect(await postgresMigrationSql(world, { url })).toContain('commit_runs')
@@ -286,7 +290,7 @@ describe.skipIf(postgresUnavailable() !== undefined)("operations on PostgreSQL's
 
     const pool = new pg.Pool({ connectionString: scripted })
     onTestFinished(() => pool.end())
-    await (await open({ pool, migrate: false }, { compatibility: '0.6', timeout: '2m' })).close()
+    await (await open({ pool, migrate: false }, { timeout: '2m' })).close()
     expect(await isRaised(scripted)).toBe(true)
   })
 
@@ -295,7 +299,7 @@ describe.skipIf(postgresUnavailable() !== undefined)("operations on PostgreSQL's
     async (when) => {
       const url = await newDatabase(server)
       await query(url, 'alter default privileges revoke execute on functions from public')
-      await migratePostgres({ ...world, compatibility: when === 'before' ? '0.6' : '0.5' }, { url })
+      await (when === 'before' ? migratePostgres(world, { url }) : createWithoutRunTables(url))
       await query(
         url,
         `grant usage on schema althing to app, reader; grant execute on all routines in schema althing to app, reader;
@@ -305,13 +309,13 @@ describe.skipIf(postgresUnavailable() !== undefined)("operations on PostgreSQL's
       expect(await isRaised(url)).toBe(false)
       const app = await opened(asApplication(url))
       expect(await isRaised(url)).toBe(when === 'before')
-      await (await runFormatOf((await opened(url, '0.5')).raw))?.raise(false)
+      await (await runFormatOf((await opened(url, commandOptions)).raw))?.raise(false)
 
       const order = app.workflows.open('order', (workflow) => workflow.waitFor('go'))
       await order.start(undefined, { id: '1', tags: ['vip'] })
       const seen = reader.workflows.open('order')
       expect(await seen.status('1')).toMatchObject({ id: '1' })
-      expect((await reader.workflows.search({ tags: ['vip'] })).transactions).toHaveLength(1)
+      expect((await reader.workflows.search({ tags: ['vip'] })).runs).toHaveLength(1)
       const result = seen.result('1')
       await expect(seen.signal('1', 'go', 'forged')).rejects.toMatchObject({ code: 'permission-denied' })
       await order.signal('1', 'go', 'gone')

@@ -10,7 +10,7 @@ import { TcpProxy } from '../engines/servers/tcp-proxy.ts'
 import { numberOf, server, session, useServer } from './shared-postgres.test-support.ts'
 
 async function connect(schema: string, url = server.url): Promise<Althing> {
-  const althing = await open(`${url}?schema=${schema}`, { compatibility: '0.6', timeout: '2m' })
+  const althing = await open(`${url}?schema=${schema}`, { timeout: '2m' })
   onTestFinished(() => althing.close())
   return althing
 }

@@ -10,10 +10,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('on PostgreSQL', () => {
   afterAll(() => server.stop())
 
   async function scene() {
-    const [pool, althing] = [
-      poolOn(server.url, 4),
-      await open(server.url, { compatibility: '0.5', timeout: '1m' }),
-    ]
+    const [pool, althing] = [poolOn(server.url, 4), await open(server.url, { timeout: '1m' })]
     onTestFinished(() => althing.close().then(() => pool.end()))
     return { pool, database: postgres(pool), workflows: althing.workflows }
   }

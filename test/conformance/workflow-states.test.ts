@@ -1,8 +1,8 @@
 // A status, a search, the command and the SQL view must give each run the same state.
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { reject, type WorkflowContext } from '../../src/blocks/workflows/index.ts'
 import { workflowStates } from '../../src/blocks/workflows/model/workflow-status.ts'
-import { stateText } from '../../src/blocks/workflows/operations/format-runs.ts'
+import { formatStatus } from '../../src/blocks/workflows/operations/format-runs.ts'
 import { open } from '../../src/index.ts'
 import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
 import { poolOn } from './sql/library-cases.ts'
@@ -43,17 +43,12 @@ test.for(['memory', 'postgres'])('each run has one state everywhere, on %s', asy
 
   for (const state of workflowStates)
     expect((await althing.workflows.search({ state })).runs.map(({ id }) => id)).toEqual([state])
-  vi.stubEnv('ALTHING_COMPATIBILITY', '0.7')
-  onTestFinished(() => void vi.unstubAllEnvs())
-  expect((await statuses()).map((status) => stateText(status))).toEqual(workflowStates)
+  for (const status of await statuses())
+    expect(formatStatus({ ...status, id: 'a' }).split('\n')[0]).toContain(status.runState)
   if (engine === 'memory') return
 
   const pool = poolOn(url, 1)
   onTestFinished(() => pool.end())
   const { rows } = await pool.query('select count(*)::int from althing.workflow_runs where id = state')
   expect(rows).toEqual([{ count: workflowStates.length }])
-  await using earlier = await open(url, { compatibility: '0.6', timeout: '1m' })
-  const page = await earlier.workflows.search({ state: 'running' })
-  expect(page.runs.map(({ id }) => id)).toEqual(['parked', 'queued', 'running'])
-  expect(Object.keys(page)).toEqual(['transactions'])
 })

@@ -1,10 +1,11 @@
 // The features that generated workflows lack, through the public API, on a store whose runs are in tables.
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { signalKinds } from '../../src/blocks/workflows/adapters/postgres/sql/tables.ts'
 import { engine } from '../../src/blocks/workflows/api/workflow-service.ts'
 import { postgres, reject, type WorkflowContext } from '../../src/blocks/workflows/index.ts'
 import { testRunSearch } from '../../src/blocks/workflows/storage/run-search-cases.test-support.ts'
 import { followRun } from '../../src/core/block/run-output.ts'
-import { type OpenOptions, open } from '../../src/index.ts'
+import { open } from '../../src/index.ts'
 import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
 import { poolOn } from './sql/library-cases.ts'
 
@@ -18,16 +19,16 @@ beforeAll(async () => {
 afterAll(() => server?.stop())
 
 /** A new store, with two processes. */
-async function scene(callers: OpenOptions['compatibility'] = '0.6') {
+async function scene() {
   const schema = `store${++stores}`
-  const join = async (compatibility: typeof callers) => {
-    const althing = await open(`${server.url}?schema=${schema}`, { compatibility, timeout: '1m' })
+  const join = async () => {
+    const althing = await open(`${server.url}?schema=${schema}`, { timeout: '1m' })
     onTestFinished(() => althing.close())
     return althing
   }
   const pool = poolOn(server.url, 4)
   onTestFinished(() => pool.end())
-  const [worker, caller] = [await join('0.6'), await join(callers)]
+  const [worker, caller] = [await join(), await join()]
   const ids = async () =>
     (await pool.query(`select id from ${schema}.runs order by id`)).rows.map(({ id }) => id)
   return { schema, worker, caller, pool, database: postgres(pool), ids }
@@ -206,17 +207,38 @@ describe.skipIf(isAbsent)('on tables', () => {
     ])
   })
 
-  test("a sender with compatibility '0.1' has its repeated signal dropped", async () => {
-    const { worker, caller, ids } = await scene('0.1')
+  test('a signal that 0.7 has stored by name is received once', async () => {
+    const { schema, worker, caller, pool } = await scene()
     const order = caller.workflows.open('order')
     await order.start(null, { id: '1' })
-    expect([await order.signal('1', 'paid', 1), await order.signal('1', 'paid', 2)]).toEqual([true, false])
-    worker.workflows.open('order', async (workflow) => [
-      await workflow.waitFor('paid'),
-      await workflow.waitFor('sent'),
-    ])
-    await order.signal('1', 'sent', 3)
-    expect([await order.result('1'), await ids()]).toEqual([[1, 3], ['1']])
+    await order.signal('1', 'paid', 1)
+    await pool.query(`update ${schema}.run_signals set kind = ${signalKinds.named}, body = '["paid","1"]'`)
+    await order.signal('1', 'paid', 2)
+    worker.workflows.open('order', async (workflow) => {
+      const first = await workflow.waitFor('paid')
+      await workflow.sleep('rest', 50)
+      return [first, await workflow.waitFor('paid')]
+    })
+    expect(await order.result('1')).toEqual([1, 2])
+  })
+
+  test('a run of 0.4 keeps its dates as text, and its marks for workers of 0.7', async () => {
+    const { schema, worker, pool } = await scene()
+    const order = worker.workflows.open('order', async (workflow) => {
+      await workflow.waitFor('go')
+      return await workflow.step('read', () => new Date(5))
+    })
+    const head = async (): Promise<object> =>
+      JSON.parse((await pool.query(`select head from ${schema}.runs`)).rows[0].head)
+    await order.start(null, { id: '1' })
+    await expect.poll(async () => (await order.status('1')).openSteps).toEqual(['go'])
+    expect(await head()).toMatchObject({ release: '0.3', defaults: '0.5', setting: '0.7' })
+    const old = JSON.stringify({ ...(await head()), defaults: undefined, setting: undefined })
+    await pool.query(`update ${schema}.runs set head = $1, stamp = stamp + 1`, [old])
+    await order.signal('1', 'go')
+    expect(await order.result('1')).toBe('1970-01-01T00:00:00.005Z')
+    const marks = Object.keys(await head()).filter((name) => /^(release|defaults|setting|quirks)$/.test(name))
+    expect(marks).toEqual(['release'])
   })
 
   test("a run's stream has ended when its owner hears of the end, also without a worker", async () => {
@@ -324,5 +346,5 @@ describe.skipIf(isAbsent)('on tables', () => {
 })
 
 describe.skipIf(isAbsent)('searches on tables', { tags: 'long' }, () =>
-  testRunSearch(() => open(`${server.url}?schema=store${++stores}`, { compatibility: '0.6', timeout: '1m' })),
+  testRunSearch(() => open(`${server.url}?schema=store${++stores}`, { timeout: '1m' })),
 )

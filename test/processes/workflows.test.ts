@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { open } from 'althing'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
+import { openAtLevel1 } from '../compatibility/format-level.test-support.ts'
 import { PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
 import { Child, fixture, killAllChildren } from './support/child.ts'
 import { eventually } from './support/eventually.ts'
@@ -9,15 +10,17 @@ import { NodeCluster } from './support/node-cluster.ts'
 
 afterAll(killAllChildren)
 
+const openNew = (url: string) => open(url, { timeout: '1m' })
+
 test.skipIf(postgresUnavailable() !== undefined).each([
-  ['keys', '0.4'],
-  ['tables', '0.6'],
+  ['keys', openAtLevel1],
+  ['tables', openNew],
 ] as const)(
   'the examples survive SIGKILL, a release that does not fit, and a patched one, in %s',
-  async (_, compatibility) => {
+  async (_, openStore) => {
     const server = await PostgresServer.start()
     onTestFinished(() => server.stop())
-    await using althing = await open(server.url, { compatibility, timeout: '1m' })
+    await using althing = await openStore(server.url)
     const { transactions, store } = althing
     const count = async (prefix: string) => (await store.list(prefix, { limit: 1 })).count
     const deploy = (release: string) => Child.script(fixture('workflow-worker'), [server.url, release])
@@ -54,30 +57,26 @@ test.skipIf(postgresUnavailable() !== undefined).each([
 )
 
 test.for([
-  ['PostgreSQL', PostgresServer, '0.5'],
-  ["PostgreSQL's tables", PostgresServer, '0.6'],
-  ['Redis', RedisServer, '0.5'],
-] as const)(
-  "a key's limit holds through SIGKILL on %s",
-  { tags: 'long' },
-  async ([, Server, compatibility]) => {
-    const server = await Server.start()
-    onTestFinished(() => server.stop())
-    await using althing = await open(server.url, { compatibility, timeout: '1m' })
-    const deploy = () => Child.script(fixture('keyed-workflow-worker'), [server.url])
-    const turn = althing.workflows.open('turn')
-    const hasBegun = async (id: number) => (await turn.status(`${id}`)).isQueued === false
-    for (let id = 0; id < 6; id++) await turn.start(null, { id: `${id}`, key: 'ada' })
-    let worker = deploy()
-    for (let id = 0; id < 4; id++) {
-      await eventually('two runs in progress', async () => (await hasBegun(id)) && (await hasBegun(id + 1)))
-      expect(await hasBegun(id + 2)).toBe(false)
-      if (id === 0) worker = await worker.kill().then(deploy)
-      await turn.signal(`${id}`, 'go')
-    }
-    await worker.kill()
-  },
-)
+  ['PostgreSQL', PostgresServer, openAtLevel1],
+  ["PostgreSQL's tables", PostgresServer, openNew],
+  ['Redis', RedisServer, openNew],
+] as const)("a key's limit holds through SIGKILL on %s", { tags: 'long' }, async ([, Server, openStore]) => {
+  const server = await Server.start()
+  onTestFinished(() => server.stop())
+  await using althing = await openStore(server.url)
+  const deploy = () => Child.script(fixture('keyed-workflow-worker'), [server.url])
+  const turn = althing.workflows.open('turn')
+  const hasBegun = async (id: number) => (await turn.status(`${id}`)).isQueued === false
+  for (let id = 0; id < 6; id++) await turn.start(null, { id: `${id}`, key: 'ada' })
+  let worker = deploy()
+  for (let id = 0; id < 4; id++) {
+    await eventually('two runs in progress', async () => (await hasBegun(id)) && (await hasBegun(id + 1)))
+    expect(await hasBegun(id + 2)).toBe(false)
+    if (id === 0) worker = await worker.kill().then(deploy)
+    await turn.signal(`${id}`, 'go')
+  }
+  await worker.kill()
+})
 
 test('the command and HTTP start a run, for those who may write workflows', async () => {
   const cluster = await NodeCluster.start(1, { blocks: ['workflows'] })
@@ -135,19 +134,19 @@ test('the command and HTTP start a run, for those who may write workflows', asyn
 })
 
 test.for([
-  ['PostgreSQL', PostgresServer, '0.5'],
-  ["PostgreSQL's tables", PostgresServer, '0.6'],
-  ['Redis', RedisServer, '0.5'],
+  ['PostgreSQL', PostgresServer, openAtLevel1],
+  ["PostgreSQL's tables", PostgresServer, openNew],
+  ['Redis', RedisServer, openNew],
 ] as const)(
   'a schedule and a delay go on through SIGKILL on %s',
   { tags: 'long' },
-  async ([, Server, compatibility]) => {
+  async ([, Server, openStore]) => {
     const server = await Server.start()
     onTestFinished(() => server.stop())
-    await using althing = await open(server.url, { compatibility, timeout: '1m' })
+    await using althing = await openStore(server.url)
     const deploy = () => Child.script(fixture('keyed-workflow-worker'), [server.url])
     const turn = althing.workflows.open('turn')
-    const runs = async () => (await althing.workflows.search({ tags: ['tick'], limit: 1_000 })).transactions
+    const runs = async () => (await althing.workflows.search({ tags: ['tick'], limit: 1_000 })).runs
     const [first] = [deploy(), deploy()]
     const at = new Date(Date.now() + 2_000)
     await turn.start(null, { id: 'later', at })
@@ -170,7 +169,7 @@ test.for([
 test('an operator previews a resume with the command, and makes it over HTTP', async () => {
   const cluster = await NodeCluster.startInsecure(1)
   onTestFinished(() => cluster.stop())
-  await using althing = await open(cluster.url, { compatibility: '0.5', timeout: '1m' })
+  await using althing = await open(cluster.url, { timeout: '1m' })
   const order = althing.workflows.open(
     'order',
     async (workflow) => {

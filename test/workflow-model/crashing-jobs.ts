@@ -34,8 +34,6 @@ export interface JobHooks {
   onGiveUp(): void
   onCrash(): void
   onJob(wake: Wake): void
-  /** Further workers are of an earlier release, which puts the timer of a delayed run back. */
-  readonly currentWorkers: number
   onCommit(write: Write): Promise<void>
   onTableCommit(commit: RunCommit): Promise<void>
 }
@@ -234,9 +232,8 @@ export class CrashingJobs implements KeyedJobs, TableJobs {
     }
   }
 
-  #workersFor({ queue, isStartTimer }: Job): Worker[] {
-    const able = isStartTimer === true ? this.#workers.slice(0, this.#hooks.currentWorkers) : this.#workers
-    return able.filter((each) => each.queue === queue && !each.client.isCutOff)
+  #workersFor({ queue }: Job): Worker[] {
+    return this.#workers.filter((each) => each.queue === queue && !each.client.isCutOff)
   }
 
   async #run(job: Job): Promise<void> {

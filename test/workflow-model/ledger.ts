@@ -41,7 +41,7 @@ export class Ledger {
   readonly current = new Map<string, Run>()
   /** Of `signalWithStart`. Each is also the input of the run that it starts. */
   readonly acceptedSignals: string[] = []
-  /** The signals that the store holds for a resume of this failed run. Only a run of 0.5 is kept for that. */
+  /** The signals that the store holds for a resume of this failed run. */
   readonly keptSignals = new Map<WorkflowHistory, unknown[]>()
   readonly plainSignals: string[] = []
   readonly violations: Violation[] = []

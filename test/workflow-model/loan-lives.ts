@@ -38,16 +38,12 @@ function lateFailures(catches: boolean) {
 
 async function caughtVerdicts(bed: LongLifeBed): Promise<void> {
   const { body } = lateFailures(true)
-  let flow = await bed.deploy(body, { compatibility: '0.6' })
-  await flow.start(null, { id: 'rejected' })
-  await bed.sleep(1_000)
-  flow = await bed.deploy(body, { parkAfter: 8 })
-  const newer = ids.filter((id) => id !== 'rejected')
-  for (const id of newer) await flow.start(null, { id })
+  const flow = await bed.deploy(body, { parkAfter: 8 })
+  for (const id of ids) await flow.start(null, { id })
   await bed.sleep(2 * minuteMs)
   const statuses = await Promise.all(ids.map((id) => flow.status(id)))
   expect(statuses.map(({ runState }) => runState).join()).toBe(
-    'completed,parked,completed,completed,parked,parked',
+    'completed,completed,completed,completed,parked,parked',
   )
 }
 
@@ -132,11 +128,7 @@ async function raceWithWithdrawal(bed: LongLifeBed): Promise<void> {
 
 async function deadCaller(bed: LongLifeBed): Promise<void> {
   const charged: unknown[] = []
-  let flow = await bed.deploy(repayments(charged), { compatibility: '0.6' })
-  await flow.start(null, { id: 'older' })
-  expect(await flow.update('older', 'repay', 'older').catch(fate)).toBe('timeout unknown')
-  flow = await bed.deploy(repayments(charged))
-  expect(await flow.update('older', 'repay', 'newer caller').catch(fate)).toBe('timeout unknown')
+  const flow = await bed.deploy(repayments(charged))
   await flow.start(null, { id: 'a' })
   const lost = flow.update('a', 'repay', 'lost', { key: 'lost' }).catch(fate)
   await bed.sleep(1_000)
@@ -144,12 +136,12 @@ async function deadCaller(bed: LongLifeBed): Promise<void> {
   expect(await lost).toMatch(/ unknown$/)
   bed.link.isCutOff = false
   await bed.sleep(20 * dayMs)
-  for (const id of ['older', 'a']) await flow.signal(id, 'approved')
+  await flow.signal('a', 'approved')
   await bed.sleep(minuteMs)
-  expect(charged).toEqual(['older', 'newer caller'])
-  expect(await flow.update('a', 'repay', 'lost', { key: 'lost' })).toBe(3)
+  expect(charged).toEqual([])
+  expect(await flow.update('a', 'repay', 'lost', { key: 'lost' })).toBe(1)
   await bed.sleep(minuteMs)
-  expect(charged).toHaveLength(3)
+  expect(charged).toEqual(['lost'])
 }
 
 async function malformedMessages(bed: LongLifeBed): Promise<void> {
@@ -199,6 +191,6 @@ export const loanLives = {
   'past the point of no return, an uncaught verdict parks the run at its step': uncaughtVerdicts,
   'an update is withdrawn when its caller gives up, and its key still applies once': withdrawnUpdates,
   'an update is either withdrawn or taken, also if a task has read it': raceWithWithdrawal,
-  'the update of a caller that has died expires, except in an older run': deadCaller,
+  'the update of a caller that has died expires': deadCaller,
   'a malformed update is refused, and a malformed signal can be skipped': malformedMessages,
 }

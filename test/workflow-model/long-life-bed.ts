@@ -6,9 +6,8 @@ import { engine } from '../../src/blocks/workflows/api/workflow-service.ts'
 import { placeOf } from '../../src/blocks/workflows/model/run-record.ts'
 import { prefixRange, textFromBytes } from '../../src/core/base/bytes.ts'
 import { byCreation, readWholeRange } from '../../src/core/block/range-pages.ts'
-import { newestRelease } from '../../src/core/contracts/compatibility.ts'
 import type { KeyValue, Store } from '../../src/core/contracts/store.ts'
-import type { Compatibility, World } from '../../src/core/contracts/world.ts'
+import type { World } from '../../src/core/contracts/world.ts'
 import { SeededRandom } from '../../src/testing/world/seeded-random.ts'
 import { CrashingJobs } from './crashing-jobs.ts'
 import type { PostgresPlace } from './postgres-place.ts'
@@ -48,7 +47,7 @@ export class LongLifeBed {
     this.#store = store
     this.#postgres = postgres
     this.#jobs = new CrashingJobs(store, loop, world.random, {
-      ...{ crashes: [], outageAt: undefined, currentWorkers: Infinity },
+      ...{ crashes: [], outageAt: undefined },
       ...{ onGiveUp() {}, onCrash() {}, onJob() {}, async onCommit() {}, async onTableCommit() {} },
     })
   }
@@ -58,11 +57,11 @@ export class LongLifeBed {
   }
 
   /** A new process takes the place of the last. */
-  async process(compatibility: Compatibility = newestRelease): Promise<TransactionService> {
+  async process(): Promise<TransactionService> {
     await this.#stop()
     const { store, jobs } = this.#jobs.reachedBy((this.link = { isCutOff: false }))
     if (this.#postgres !== undefined) this.#postgres.link = this.link
-    const parts = partsOfClient({ store, world: this.#world }, { compatibility })
+    const parts = partsOfClient({ store, world: this.#world })
     return (this.#service = new TransactionService(parts, jobs))
   }
 
@@ -74,9 +73,9 @@ export class LongLifeBed {
 
   async deploy<Input, Result>(
     body: (workflow: WorkflowContext, input: Input) => Promise<Result>,
-    { compatibility, ...options }: WorkflowOptions & { readonly compatibility?: Compatibility } = {},
+    options: WorkflowOptions = {},
   ): Promise<Workflow<Input, Result>> {
-    return (await this.process(compatibility)).open('flow', body, options)
+    return (await this.process()).open('flow', body, options)
   }
 
   /** Returns what restores the runs and their jobs. That stops the process, and the clock stays as it is. */

@@ -62,11 +62,6 @@ async function earlyBug(bed: LongLifeBed): Promise<void> {
   await flow.start(2, { id: 'delayed', delay: '1s' })
   await bed.sleep(5_000)
   expect(await statesOf(flow, 'renewed', 'delayed')).toBe('parked,parked')
-  // The rest of a rolling deploy still has the older setting.
-  flow = await bed.deploy(release({}), { compatibility: '0.6' })
-  await flow.start(2, { id: 'older' })
-  await bed.sleep(minuteMs)
-  expect(await statesOf(flow, 'renewed', 'delayed', 'older')).toBe('parked,parked,aborted')
   flow = await bed.deploy(release({ 2: { cents: 9 } }))
   await bed.sleep(2 * minuteMs)
   expect([await statesOf(flow, 'renewed', 'delayed'), charged]).toEqual(['completed,completed', [5, 9, 9]])
@@ -107,17 +102,17 @@ async function todaysDefinition(bed: LongLifeBed): Promise<void> {
     await workflow.waitFor('go')
     if (periods > 1) await workflow.continueAsNew(periods - 1)
   }
-  let flow = await bed.deploy(body, { compatibility: '0.6' })
-  await flow.start(2, { id: 'upgraded' })
+  let flow = await bed.deploy(body)
+  await flow.start(2, { id: 'earlier' })
   await bed.sleep(1_000)
   flow = await bed.deploy(body, { keepFor: '1d' })
   await flow.start(1, { id: 'plain' })
   await flow.start(1, { id: 'own', keepFor: '1d' })
   await flow.start(2, { id: 'continued' })
-  for (const id of ['upgraded', 'continued']) await flow.signal(id, 'go')
+  for (const id of ['earlier', 'continued']) await flow.signal(id, 'go')
   await bed.sleep(1_000)
   flow = await bed.deploy(body, { keepFor: '30d' })
-  const ids = ['plain', 'upgraded', 'continued', 'own']
+  const ids = ['plain', 'earlier', 'continued', 'own']
   for (const id of ids) await flow.signal(id, 'go')
   await bed.sleep(20 * dayMs)
   expect(await statesOf(flow, ...ids)).toBe('completed,completed,completed,gone')
@@ -150,8 +145,6 @@ async function returningCustomer(bed: LongLifeBed): Promise<void> {
     '2,pro,aborted',
     '3,team,running',
   ])
-  const older = (await bed.process('0.6')).open('flow')
-  expect(await older.start('basic', { id: 'ada' })).toStrictEqual({ id: 'ada', isNew: false })
 }
 
 async function earlierPeriods(bed: LongLifeBed): Promise<void> {
@@ -204,7 +197,7 @@ async function restoredKeys(bed: LongLifeBed): Promise<void> {
 export const longLives = {
   ...loanLives,
   'a step outlasts an outage, unless it has a limit or gets a verdict': outage,
-  'a bug before the first step parks the run, also beside an older setting': earlyBug,
+  'a bug before the first step parks the run': earlyBug,
   'failed and unresolved runs are kept for 90 days, unless keepFor is set': retention,
   'the failure of an old run is found among many newer ones': oldFailure,
   "a run follows today's keepFor, unless its start gave one": todaysDefinition,

@@ -1,4 +1,4 @@
-// Checks generated workflows against a ledger. `--build` names another built checkout, such as an earlier release.
+// Checks generated workflows against a ledger. `--build` names another built checkout, such as the previous release.
 // `--beside` adds a worker of such a checkout, as in a rolling deploy. Its own faults then show up too.
 // `--postgres` keeps the runs in the tables of a real server. With `--upgrade`, they move there during each program.
 import { resolve } from 'node:path'
@@ -25,14 +25,14 @@ async function buildIn(checkout: string): Promise<Build> {
   return {
     ...(await load('engines')),
     ...(await load('blocks/transactions')),
-    isEarlier: checkout !== '.',
+    isPrevious: checkout !== '.',
   } as Build
 }
 
 const build = await buildIn(values.build)
-const earlier = values.beside === undefined ? undefined : await buildIn(values.beside)
+const previous = values.beside === undefined ? undefined : await buildIn(values.beside)
 if (values.upgrade && !values.postgres) throw new Error('--upgrade needs --postgres')
-if (values.postgres && (build.isEarlier || earlier)) throw new Error('--postgres takes no other checkout')
+if (values.postgres && (build.isPrevious || previous)) throw new Error('--postgres takes no other checkout')
 const postgres = values.postgres
   ? await (await import('./postgres-place.ts')).PostgresPlace.start()
   : undefined
@@ -43,14 +43,7 @@ if (programs > 1) Error.stackTraceLimit = 0
 const faults = new Map<string, { readonly seeds: Set<number>; readonly detail: string }>()
 let [runs, crashes] = [0, 0]
 for (let seed = first; seed < first + programs; seed++) {
-  const variant = build.isEarlier
-    ? { earlier }
-    : {
-        ...variantOf(seed),
-        postgres,
-        upgrades: values.upgrade,
-        ...(earlier && { earlier, hasOperator: false }),
-      }
+  const variant = { ...variantOf(seed), previous, postgres, upgrades: values.upgrade }
   const { program, ledger } = await runProgram(build, seed, variant).catch((cause: unknown) =>
     Promise.reject(new Error(`seed ${seed} failed`, { cause })),
   )

@@ -1,7 +1,7 @@
 import { placeOf, type RunRecord } from '../../src/blocks/workflows/model/run-record.ts'
 import type { reject, TransactionService } from 'althing/transactions'
 import type { Store } from '../../src/core/contracts/store.ts'
-import type { Compatibility, World } from '../../src/core/contracts/world.ts'
+import type { World } from '../../src/core/contracts/world.ts'
 import { SeededRandom } from '../../src/testing/world/seeded-random.ts'
 import { Answers } from './answers.ts'
 import { type Client, CrashingJobs } from './crashing-jobs.ts'
@@ -14,33 +14,29 @@ import type { PostgresPlace } from './postgres-place.ts'
 import { dayMs, type Trouble, TroubleGenerator } from './trouble.ts'
 import { clientOn } from '../../src/blocks/althing.ts'
 import { storedStarters } from '../../src/core/block/pending-starts.ts'
-import { newestRelease } from '../../src/core/contracts/compatibility.ts'
 import { Operator } from './operator.ts'
 import { keptSignalsOf } from '../../src/blocks/workflows/adapters/keys/run-keys.ts'
 import { recordIn } from '../../src/core/block/key-operations.ts'
 
-/** The exports under test, from this checkout or from an earlier release. */
+/** The exports under test, from this checkout or from the previous release. */
 export interface Build {
-  /** It lacks `erase`, `maxOutage` and `abortOnCancel`. */
-  readonly isEarlier?: boolean
+  readonly isPrevious?: boolean
   openLocalStore(options: { readonly world: World }): Promise<Store>
   readonly TransactionService: typeof TransactionService
   readonly reject: typeof reject
 }
 
-const olderSettings = ['0.4', '0.5', 'mixed', '0.6'] as const
-
 export interface Variant {
-  /** A worker of this release takes half of the first jobs. */
-  readonly earlier?: Build | undefined
-  /** Default: the newest. `mixed`: one worker has the setting 0.5, and another has none. */
-  readonly setting?: Compatibility | 'mixed' | undefined
+  /** A worker of this build takes half of the first jobs. The seed picks its `compatibility` setting. */
+  readonly previous?: Build | undefined
+  /** A second worker takes half of the first jobs. With `hasTrouble` there always is one. */
+  readonly hasTwoWorkers?: boolean
   /** It draws outages, bugs, mixed code and a worker that is cut off. No operator retries the runs that those park. */
   readonly hasTrouble?: boolean
   readonly hasOperator?: boolean
   /** The root's start draws a delay, a priority and tags. Those come from a generator of their own, so a seed keeps its program. */
   readonly hasStartOptions?: boolean
-  /** Some of the waits are for tokens, unless an earlier release takes part. */
+  /** Some of the waits are for tokens. */
   readonly hasTokens?: boolean
   /** The store is this server's, with its runs in tables. */
   readonly postgres?: PostgresPlace | undefined
@@ -48,10 +44,10 @@ export interface Variant {
   readonly upgrades?: boolean | undefined
 }
 
-/** Half of the seeds have the newest setting, and the others share the older ones. Each comes with and without an operator. */
+/** Half of the seeds have an operator. */
 export function variantOf(seed: number): Variant {
   return {
-    setting: seed % 16 < 8 ? newestRelease : olderSettings[(seed >> 1) % olderSettings.length],
+    hasTwoWorkers: seed % 8 < 2,
     hasOperator: seed % 2 === 0,
     hasTrouble: seed % 2 === 1 && seed % 5 > 0,
     hasStartOptions: true,
@@ -60,6 +56,7 @@ export function variantOf(seed: number): Variant {
 }
 
 const endedPrefix = '/althing/transactions/ended/flow/'
+const previousSettings = ['0.7', undefined, '0.5', '0.6'] as const
 const horizonMs = 200_000
 
 /** Generates the program of this seed, runs it and checks its ledger. */
@@ -67,8 +64,8 @@ export async function runProgram(
   build: Build,
   seed: number,
   {
-    earlier,
-    setting = build.isEarlier ? '0.4' : newestRelease,
+    previous,
+    hasTwoWorkers = false,
     hasTrouble = false,
     hasOperator = false,
     hasStartOptions = false,
@@ -79,26 +76,19 @@ export async function runProgram(
 ): Promise<{ readonly program: Program; readonly ledger: Ledger }> {
   const random = new SeededRandom(seed)
   const loop = new VirtualLoop(random)
-  const isCurrent = earlier === undefined && build.isEarlier !== true
-  const plain = {
-    ...new ProgramGenerator(random).program(),
-    ...(!isCurrent && { abortOnCancel: false, outageAt: undefined }),
-  }
+  const plain = new ProgramGenerator(random).program()
+  const compatibility = previous ? previousSettings[(seed >> 1) % previousSettings.length] : '0.7'
   const troubles = new TroubleGenerator(new SeededRandom(seed + 0.9e9))
-  const { program, trouble } =
-    hasTrouble && isCurrent
-      ? troubles.trouble(plain, setting === newestRelease)
-      : { program: plain, trouble: undefined }
+  const { program, trouble } = hasTrouble
+    ? troubles.trouble(plain, compatibility === '0.7')
+    : { program: plain, trouble: undefined }
   const world = worldOf(loop, random)
   const store = await (postgres?.emptyStore(loop, !upgrades) ?? localStore(build, world, loop))
-  const mixed = seed % 32 < 16 ? (['0.4', '0.5'] as const) : (['0.5', '0.4'] as const)
-  const workers: Worker[] = (setting === 'mixed' ? mixed : trouble ? [setting, setting] : [setting]).map(
-    (each) => ({ build, compatibility: each === '0.4' ? undefined : each }),
-  )
-  if (earlier !== undefined) workers.push({ build: earlier, compatibility: undefined })
+  const workers: Worker[] = [{ build, compatibility: '0.7' }]
+  if (previous || trouble || hasTwoWorkers) workers.push({ build: previous ?? build, compatibility })
   const start = hasStartOptions ? new ProgramGenerator(new SeededRandom(seed + 0.5e9)).start() : {}
   const scene = new Scene(workers, { store, world }, loop, { program, start, trouble }, postgres)
-  const answers = hasTokens && isCurrent ? scene.answerTokens(hasOperator) : undefined
+  const answers = hasTokens ? scene.answerTokens(hasOperator) : undefined
   const upgrade = upgrades && postgres?.upgrade({ store, world }, new SeededRandom(seed + 0.7e9))
   try {
     await loop.run(Promise.all([hasOperator ? scene.operate(store, random) : scene.play(), upgrade]))
@@ -106,7 +96,7 @@ export async function runProgram(
     if (hasOperator) return { program, ledger: scene.ledger }
     await loop.run(scene.checkStart())
     scene.ledger.check()
-    if (isCurrent && scene.ledger.violations.length === 0) await loop.run(scene.erase(store))
+    if (scene.ledger.violations.length === 0) await loop.run(scene.erase(store))
     return { program, ledger: scene.ledger }
   } finally {
     await postgres?.endProgram()
@@ -114,11 +104,8 @@ export async function runProgram(
 }
 
 /** As `open` builds them. No actor starts a run here, and the virtual loop could not wait for that module to load. */
-export function partsOfClient(
-  engine: Parameters<typeof clientOn>[0],
-  options: Parameters<typeof clientOn>[2],
-): ReturnType<typeof clientOn>['parts'] {
-  const { parts } = clientOn(engine, 'althing', options)
+export function partsOfClient(engine: Parameters<typeof clientOn>[0]): ReturnType<typeof clientOn>['parts'] {
+  const { parts } = clientOn(engine, 'althing', {})
   storedStarters.delete(engine.store)
   return parts
 }
@@ -147,7 +134,8 @@ export async function localStore(
 
 interface Worker {
   readonly build: Build
-  readonly compatibility: Compatibility | undefined
+  /** Only the previous release reads it. */
+  readonly compatibility: string | undefined
 }
 
 class Scene {
@@ -161,7 +149,6 @@ class Scene {
   readonly #handle: Workflow<string, string>
   readonly #store: Store
   readonly #postgres: PostgresPlace | undefined
-  readonly #isOwnRelease: boolean
   readonly #hasOldest: boolean
   readonly #services: TransactionService[] = []
   #answers: Answers | undefined
@@ -179,7 +166,6 @@ class Scene {
     this.#store = parts.store
     this.#postgres = postgres
     const flows = new Map<string, Flow>([['root', program]])
-    this.#isOwnRelease = workers.every(({ build }) => build === workers[0]?.build)
     this.#hasOldest = workers.some(({ compatibility }) => compatibility === undefined)
     this.#loop = loop
     this.#program = program
@@ -191,7 +177,6 @@ class Scene {
       onGiveUp: () => ledger.violations.push({ rule: 'an outage ends no task', detail: '' }),
       onCrash: () => ledger.crash(),
       onJob: ({ path, priority }) => this.#checkPriority(path, priority),
-      currentWorkers: workers.filter(({ build }) => build === workers[0]?.build).length,
       onCommit: async ({ then }) => {
         const end = then.find(({ op, key }) => op === 'put' && key.startsWith(endedPrefix))
         if (end === undefined) return
@@ -213,11 +198,9 @@ class Scene {
           const release = index > 0 && trouble ? trouble.laggingRelease : this.#release
           if (release !== this.#release) ledger.troubles.add('mixed code')
           const deployment = { ledger, loop, flows, handle, release, trouble, reject: build.reject }
-          // Earlier releases lack the option.
-          const compensateLosers = program.compensateLosers && workers.every((each) => each.build === build)
           return new Interpreter(saga, {
             ...deployment,
-            compensateLosers,
+            compensateLosers: program.compensateLosers,
             operator: this.#operator,
             answers: this.#answers,
           }).run(flows.get(name) ?? program, name === 'root')
@@ -233,10 +216,8 @@ class Scene {
   #connect({ build, compatibility }: Worker, world: World): TransactionService {
     const client = { isCutOff: false }
     const { store, jobs } = this.#jobs.reachedBy(client)
-    const maxOutage = compatibility === undefined && this.#program.outageAt ? '30s' : undefined
-    const parts = build.isEarlier
-      ? { store, world: { ...world, compatibility } }
-      : partsOfClient({ store, world }, { compatibility, maxOutage })
+    const own = partsOfClient({ store, world })
+    const parts = build.isPrevious ? { store, world: { ...own.world, compatibility } } : own
     const service = new build.TransactionService(parts, jobs)
     this.#clients.push(client)
     this.#services.push(service)
@@ -254,7 +235,7 @@ class Scene {
 
   async #ended(id: string, record: RunRecord): Promise<void> {
     const history = await this.#handle.history(id)
-    if (record.defaults === '0.5' && record.state === 'aborted' && record.cause !== undefined) {
+    if (record.state === 'aborted' && record.cause !== undefined) {
       const { kvs } = await this.#store.range(keptSignalsOf(record))
       const inTables = (await this.#postgres?.keptSignals(id)) ?? []
       this.ledger.keptSignals.set(
@@ -294,7 +275,7 @@ class Scene {
     await this.#jobs.cutOff(this.#clients[1] as Client, forMs)
   }
 
-  /** The fix is deployed and the provider comes back. Only the oldest setting, and a race that lacked a compensation, need a retry. */
+  /** The fix is deployed and the provider comes back. Only the previous release without a setting, and a race that lacked a compensation, need a retry. */
   async #outlast({ fixMs }: Trouble): Promise<void> {
     const [{ ledger }, loop] = [this, this.#loop]
     await loop.sleep(fixMs)
@@ -352,9 +333,9 @@ class Scene {
     await this.#handle.start('root', { id: 'root', ...options, ...(onEnd && { onEnd }) })
   }
 
-  /** A signal may start later runs under the root's id, without its options. An earlier release knows no priority. */
+  /** A signal may start later runs under the root's id, without its options. */
   #checkPriority(path: string, priority: number | undefined): void {
-    if (this.#isOwnRelease && this.#program.events.every(({ type }) => type !== 'signalWithStart'))
+    if (this.#program.events.every(({ type }) => type !== 'signalWithStart'))
       this.ledger.expect(priority === this.#start.priority, "every job has its run's priority", path)
   }
 
@@ -369,8 +350,7 @@ class Scene {
       'only a caller ends a run before its time',
       error,
     )
-    if (this.#isOwnRelease)
-      ledger.expect(String(tags) === String(this.#start.tags), 'a run keeps its tags', String(tags))
+    ledger.expect(String(tags) === String(this.#start.tags), 'a run keeps its tags', String(tags))
   }
 
   async #settle(): Promise<void> {

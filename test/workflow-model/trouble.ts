@@ -21,7 +21,7 @@ export class TroubleGenerator {
     this.#random = random
   }
 
-  /** Settings before 0.7 end a run at a long outage or an early bug, so they get only cuts and mixed code. */
+  /** A worker of 0.7 with an older setting ends a run at a long outage or an early bug. Beside it, `isOutlasted` is false. */
   trouble(program: Program, isOutlasted: boolean): { readonly program: Program; readonly trouble: Trouble } {
     const trouble = {
       outageMs: this.#pick([20 * minuteMs, dayMs, 3 * dayMs]),

@@ -13,9 +13,7 @@ const customers = effort(4, 100)
 test(`${customers} subscriptions are charged once a month through three years of deploys, an outage and a restore`, () =>
   LongLifeBed.run(undefined, (bed) => threeYears(bed, customers)))
 
-const unset = { setting: '0.4' } as const
-
-test('generated workflows account for every effect, under each setting and with operators', async () => {
+test('generated workflows account for every effect, with and without operators', async () => {
   const seen = new Set<string | undefined>()
   const [actions, answers, troubles] = [new Set<string>(), new Set<string>(), new Set<string>()]
   for (let seed = 1; seed <= effort(300, 40_000); seed++) {
@@ -51,7 +49,7 @@ test('generated workflows account for every effect, under each setting and with 
 })
 
 test('a compensation that is deployed after a crash undoes a first step whose start was never stored', async () => {
-  const { program, ledger } = await runProgram({ openLocalStore, reject, TransactionService }, 1319, unset)
+  const { program, ledger } = await runProgram({ openLocalStore, reject, TransactionService }, 1319)
   expect([program.body[0], program.crashes]).toMatchObject([{ type: 'step', undoFrom: 2 }, [5, 1]])
   expect(ledger.violations).toEqual([])
 })
@@ -59,7 +57,7 @@ test('a compensation that is deployed after a crash undoes a first step whose st
 test.each([45_419, 84_451])(
   'a workflow that is cancelled as it ends, with a next run due, still hears of its child (seed %i)',
   async (seed) => {
-    const { program, ledger } = await runProgram({ openLocalStore, reject, TransactionService }, seed, unset)
+    const { program, ledger } = await runProgram({ openLocalStore, reject, TransactionService }, seed)
     expect(program.events.map(({ type }) => type)).toEqual(
       expect.arrayContaining(['cancel', 'signalWithStart']),
     )
@@ -68,16 +66,16 @@ test.each([45_419, 84_451])(
 )
 
 test('after a crash, each parallel first step counts as attempted, and is reported if it loses a race', async () => {
-  const { program, ledger } = await runProgram({ openLocalStore, reject, TransactionService }, 44_596, unset)
+  const { program, ledger } = await runProgram({ openLocalStore, reject, TransactionService }, 44_596)
   expect([program.body[0]?.type, program.crashes]).toEqual(['race', [1]])
   expect(ledger.violations).toEqual([])
 })
 
 test.each([
-  ['a second resume keeps the winner of a race that the first had begun to repeat', 3_840, '0.4'],
-  ['a repeated step that draws random values can be replayed', 5_534, 'mixed'],
-] as const)('%s', async (_, seed, setting) => {
-  const variant = { setting, hasOperator: true }
+  ['a second resume keeps the winner of a race that the first had begun to repeat', 3_840, false],
+  ['a repeated step that draws random values can be replayed', 5_534, true],
+] as const)('%s', async (_, seed, hasTwoWorkers) => {
+  const variant = { hasTwoWorkers, hasOperator: true }
   const { ledger } = await runProgram({ openLocalStore, reject, TransactionService }, seed, variant)
   expect([...ledger.actions].join()).toContain('resumed')
   expect(ledger.violations).toEqual([])

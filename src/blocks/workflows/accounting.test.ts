@@ -33,7 +33,7 @@ test.each<[string, (saga: WorkflowContext, child: Parameters<WorkflowContext['ch
   ['a large child input', (saga, child) => saga.child('a', child, tooLarge)],
   ['a bad duration', (saga) => saga.sleep('a', Number.NaN)],
   ['a bad race', (saga) => saga.race({ a: Promise.resolve() })],
-])('%s parks the workflow, until its own timeout rolls it back', (_, misuse) =>
+])('%s parks the workflow, until its own timeout rolls it back', (what, misuse) =>
   testWorkflow(async ({ althing: { workflows, raw }, sleep: skip }) => {
     let refunds = 0
     const order = workflows.open('order', async (saga) => {
@@ -52,7 +52,9 @@ test.each<[string, (saga: WorkflowContext, child: Parameters<WorkflowContext['ch
       { state: 'aborted', error: 'its time was up' },
       1,
     ])
-    expect(await keysUnder(raw, keys.index)).toEqual([expect.stringContaining('aborted/order/1')])
+    // An ordinary step that has run may have had an effect, which nothing has undone.
+    const states = /step result|heartbeat/.test(what) ? ['aborted', 'unresolved'] : ['aborted']
+    expect(await keysUnder(raw, keys.index)).toEqual(states.map((state) => `${keys.index}${state}/order/1`))
   }),
 )
 

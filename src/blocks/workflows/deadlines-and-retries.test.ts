@@ -60,6 +60,7 @@ test('a postponed step or compensation uses no attempt, but other failures do', 
     const charge = () => Promise.reject(++calls.charge <= 5 ? busy() : new Error('down'))
     const compensate = () => ++calls.refund <= 5 && Promise.reject(busy())
     const pay = althing.workflows.open('pay', (saga) => saga.step('charge', charge, { compensate }), {
+      attempts: 3,
       parkAfter: 2,
     })
     await expect(pay.run(null)).rejects.toThrow('down')
@@ -97,7 +98,9 @@ test.each(['completed', 'aborted'])(
         })
         await booking.start(null, { id: '1' })
         for (const name of ['guest', 'paid', 'paid']) expect(await booking.signal('1', name)).toBe(true)
-        await expect(booking.update('1', 'extend')).rejects.toMatchObject({ code: 'conflict' })
+        await expect(booking.update('1', 'extend', null, { timeout: '2h' })).rejects.toMatchObject({
+          code: 'conflict',
+        })
         await sleep('1h')
         expect(await booking.status('1')).toMatchObject({
           state,

@@ -4,7 +4,7 @@ import type { Clock, Random } from '../../core/contracts/world.ts'
 import { History } from './model/history.ts'
 import { unstoredRun } from './storage/run-store.ts'
 import { type AttemptFailure, Lifecycle, type Phase } from './model/lifecycle.ts'
-import type { Attempts, RunRecord, StepRecord } from './model/run-record.ts'
+import type { Attempts, StepRecord } from './model/run-record.ts'
 import { statusOf } from './model/workflow-status.ts'
 
 const world = { clock: { wallMs: () => 1_000 } as Clock, random: { float: () => 0 } as Random }
@@ -12,7 +12,7 @@ const policy = { attempts: 2, parkAfter: 3, backoff: { minMs: 100, maxMs: 100 } 
 const rejected = { wish: { reason: 'rejected' } } as const
 
 /** A running workflow with one step, which has a compensation. Each event is a word of the table. */
-function play(script: string, fields: Partial<RunRecord> = {}) {
+function play(script: string) {
   const start = {
     kind: 'saga',
     nonce: 'n',
@@ -22,7 +22,7 @@ function play(script: string, fields: Partial<RunRecord> = {}) {
     queue: '',
     state: 'running',
   } as const
-  const history = new History(unstoredRun('', { ...start, checkedFrom: 0, steps: [], ...fields }))
+  const history = new History(unstoredRun('', { ...start, checkedFrom: 0, steps: [] }))
   const life = new Lifecycle(history, world)
   const step = life.schedule('a', 'step', {})
   life.declareCompensation(step)
@@ -53,9 +53,10 @@ function play(script: string, fields: Partial<RunRecord> = {}) {
     final: () => life.passPointOfNoReturn(),
     cancel: () => life.rollBack('cancelled'),
     giveUp: () => life.failFunction({ error: 'a: no' }, 'a'),
+    uncaught: () => life.retryUncaught('a'),
     bug: () => life.suspend('bug', {}),
     mismatch: () => life.suspend('mismatch', { isMismatch: true }),
-    replay: () => life.replay(undefined),
+    replay: () => life.replay(),
     undo: () => life.complete(step, undefined, step.undo),
     undoThrows: () => failing(step.undo as Attempts),
     undoRejects: () => failing(step.undo as Attempts, rejected),
@@ -90,7 +91,7 @@ test.each<[script: string, workflow: Phase, step: string, fields?: Partial<StepR
   ['refuse cancel', 'compensating', 'dropped'],
   ['cancel refuse', 'compensating', 'failed'],
   ['cancel exceed', 'compensating', 'dropped'],
-  ['cancel withdraw', 'compensating', 'dropped', { attempts: 1, isUncertain: false, undo: undefined }],
+  ['cancel withdraw', 'compensating', 'dropped', { attempts: 0, undo: undefined }],
   ['throw cancel withdraw', 'compensating', 'dropped', { attempts: 1, undo: open }],
   ['lose', 'running', 'dropped', { undo: undefined }],
   ['start lose', 'running', 'dropped', { undo: open }],
@@ -98,10 +99,11 @@ test.each<[script: string, workflow: Phase, step: string, fields?: Partial<StepR
   ['start lose undoLosers undoRejects', 'parked', 'undoing'],
   ['start lose undoLosers undoRejects retry', 'running', 'undoing', { state: 'failed' }],
   ['start succeed lose undoLosers undoRejects skip', 'running', 'undone', { result: '1' }],
-  ['final throw throw', 'running', 'retrying'],
-  ['final throw throw throw', 'parked', 'retrying'],
-  ['final throw throw throw retry throw', 'running', 'retrying', { failures: 1 }],
-  ['final reject skip', 'running', 'done', { result: '2' }],
+  ['final throw throw', 'running', 'failed', { retryAtMs: expect.any(Number) }],
+  ['final throw throw uncaught', 'running', 'retrying', { isOverdue: true }],
+  ['final throw throw uncaught throw', 'parked', 'retrying'],
+  ['final throw throw uncaught throw retry throw', 'running', 'retrying', { failures: 1 }],
+  ['final reject giveUp skip', 'running', 'done', { result: '2' }],
   ['reject giveUp', 'compensating', 'failed'],
   ['reject final giveUp', 'parked', 'failed'],
   ['reject final giveUp retry', 'running', 'running', { failures: 0 }],
@@ -139,5 +141,7 @@ test('no other module assigns to a record, except to store or load it', () => {
   const writers = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(
     (file) => /^[\w/-]+\.ts$/.test(file) && assignment.test(readFileSync(new URL(file, folder), 'utf8')),
   )
-  expect(writers.filter((file) => !/^(storage|adapters)\//.test(file))).toEqual(['model/lifecycle.ts'])
+  expect(writers.filter((file) => !/^(storage|adapters|migrations)\//.test(file))).toEqual([
+    'model/lifecycle.ts',
+  ])
 })

@@ -133,7 +133,7 @@ test.each<[string, (saga: WorkflowContext) => unknown, boolean]>([
     await order.start(null, { id: '1' })
     await skip('1m')
     isDeployed = true
-    if (parks) await expect(replayWorkflow(body, await order.history('1'))).rejects.toThrow('saga.uuid()')
+    if (parks) await expect(replayWorkflow(body, await order.history('1'))).rejects.toThrow('workflow.uuid()')
     await order.signal('1', 'go')
     await skip('1m')
     expect((await order.status('1')).state).toBe(parks ? 'running' : 'completed')
@@ -163,7 +163,7 @@ test.each([false, true])(
       await skip('1m')
       isDeployed = true
       const replay = replayWorkflow(body, await order.history('1'))
-      await (publishes ? expect(replay).rejects.toThrow('saga.uuid()') : replay)
+      await (publishes ? expect(replay).rejects.toThrow('workflow.uuid()') : replay)
       await order.signal('1', 'go')
       await skip('2h')
       expect((await order.history('1')).result).toBe(publishes ? undefined : true)

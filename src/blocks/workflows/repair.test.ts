@@ -169,7 +169,7 @@ test('operators find runs by id, preview a bulk resume, and hear of a mistyped n
     const matches = async (filter: object) => (await bulk({ dryRun: true, ...filter })).changed
     const filters = [{ endedWithin: '2m', error: 'lookup:' }, { endedWithin: '30s' }, { error: 'mail:' }]
     expect(await Promise.all(filters.map(matches))).toEqual([3, 0, 0])
-    expect((await bulk({ name: 'turm' })).note).toContain('turn')
+    await expect(bulk({ name: 'turm' })).rejects.toThrow('did you mean "turn"')
     await expect(operations.cancel.run(desk, { name: 'turm', id: 'ada/1' }, {})).rejects.toThrow('turn')
     outside.broken.clear()
     expect(await bulk({})).toMatchObject({ changed: 3, unchanged: 1, failed: [] })

@@ -16,9 +16,10 @@ function setUp(app: App) {
     if (broken.has(what)) throw new Error(`${what} is broken`)
     return 'ok'
   }
-  const step = (saga: WorkflowContext, name: string, ms = 0) =>
+  const step = (saga: WorkflowContext, name: string, ms = 0, options?: { readonly attempts: number }) =>
     saga.step(name, () => sleep(app.world, ms).then(() => note(name)), {
       compensate: (result) => note(`undo ${name} ${result}`),
+      ...options,
     })
   return { log, broken, note, step, service: new TransactionService(app) }
 }
@@ -29,7 +30,10 @@ test('a failure undoes the steps newest first, after parallel ones have ended', 
     broken.add('c')
     const trip = service.open('trip', async (saga) => {
       await step(saga, 'a')
-      await Promise.all([step(saga, 'b', 5_000).then(() => step(saga, 'never')), step(saga, 'c')])
+      await Promise.all([
+        step(saga, 'b', 5_000).then(() => step(saga, 'never')),
+        step(saga, 'c', 0, { attempts: 3 }),
+      ])
     })
     await expect(trip.run(null)).rejects.toMatchObject({
       code: 'failed',
@@ -83,7 +87,10 @@ test.each<[string, (saga: WorkflowContext) => Promise<unknown>]>([
   ['no signal came in time', (saga) => saga.waitFor('approval', { timeout: '5s' })],
   ['its time was up', (saga) => saga.waitFor('approval')],
   ['its time was up', (saga) => saga.step('hang', () => new Promise(() => {}))],
-  ['no answer within 1s', (saga) => saga.step('hang', () => new Promise(() => {}), { timeout: '1s' })],
+  [
+    'no answer within 1s',
+    (saga) => saga.step('hang', () => new Promise(() => {}), { timeout: '1s', attempts: 2 }),
+  ],
 ])('it is undone with "%s"', (message, then) =>
   simulate(async (app) => {
     const { service, log, step } = setUp(app)
@@ -124,7 +131,7 @@ test.each([
       const body = async (saga: WorkflowContext) => {
         await step(saga, 'a')
         if (isFinal) await saga.pointOfNoReturn()
-        await step(saga, 'b')
+        await step(saga, 'b', 0, isFinal ? undefined : { attempts: 3 })
       }
       const trip = service.open('trip', body, { parkAfter: 5 })
       const { id } = await trip.start(null)
@@ -135,7 +142,8 @@ test.each([
         runs: [{ parked: expect.stringContaining(stuck), actions: ['retry', 'skip'] }],
       })
       broken.clear()
-      expect([await trip.cancel(id), await trip[action](id)]).toEqual([false, true])
+      // A failing run notes the cancellation, so that no bulk resume picks it up.
+      expect([await trip.cancel(id), await trip[action](id)]).toEqual([!isFinal, true])
       await sleep(app.world, 1_000)
       expect(await trip.status(id)).toMatchObject({ state: isFinal ? 'completed' : 'aborted', actions: [] })
       expect(log.filter((each) => each === stuck)).toHaveLength(action === 'retry' ? 6 : 5)
@@ -266,7 +274,7 @@ test.each<[string, 'before' | 'after', (saga: WorkflowContext) => unknown]>([
       [
         'error',
         'a workflow is parked by an error in its code; deploy a fix to resume it',
-        { saga: 'order', id: '7' },
+        { workflow: 'order', id: '7' },
       ],
     ])
     logged.mockRestore()
@@ -289,10 +297,13 @@ test.each(['cancelled', 'time was up'])(
     }),
 )
 
-test('a TypeError ends a saga before its first step, or inside reject', () =>
+test('a TypeError parks a workflow even before its first step, but ends it inside reject', () =>
   simulate(async (app) => {
     const { service, step } = setUp(app)
-    await expect(service.open('a', raise(new TypeError('no input'))).run(null)).rejects.toThrow('no input')
+    const early = service.open('a', raise(new TypeError('no input')))
+    const { id } = await early.start(null)
+    await sleep(app.world, 500)
+    expect((await early.status(id)).parked).toContain('no input')
     const body = (saga: WorkflowContext) => step(saga, 'a').then(raise(reject(new TypeError('meant'))))
     await expect(service.open('b', body).run(null)).rejects.toThrow('meant')
   }))
@@ -305,20 +316,11 @@ test('a saga and a choreography whose queues have one name keep to their own cod
     for (const _ of [1, 2, 3]) expect(await saga.run(null)).toBe('saga')
   }))
 
-test('a Map or Set that loses its entries is warned of, once, and fails nothing', () =>
+test("a step's Map or Set keeps its entries", () =>
   simulate(async (app) => {
-    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-    const saga = new TransactionService(app).open('a', async (own, size: number) => {
-      await own.step('find', () => ({ empty: {}, found: new Set(['a', 'b'].slice(0, size)) }))
-    })
-    await saga.run(0)
-    expect(warn).not.toHaveBeenCalled()
-    await saga.run(1)
-    await saga.run(2)
-    expect(warn.mock.calls).toMatchObject([
-      [expect.stringContaining('its result'), { code: 'ALTHING_LOST_ENTRIES' }],
-    ])
-    warn.mockRestore()
+    const found = { empty: {}, names: new Set(['a', 'b']), prices: new Map([['a', 1]]) }
+    const flow = new TransactionService(app).open('a', (workflow) => workflow.step('find', () => found))
+    expect(await flow.run(null)).toEqual(found)
   }))
 
 test('the pages of an ended saga stay for keepFor, and go with its record', () =>

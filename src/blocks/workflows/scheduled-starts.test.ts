@@ -37,7 +37,7 @@ describe('a delayed run', () => {
       expect((await service.search({ tags: ['later'], state: 'open' })).runs).toMatchObject([{ dueMs }])
       expect((await service.search({ state: 'parked' })).runs).toEqual([])
       expect((await service.unfinished()).counts).toMatchObject([{ open: 1, parked: 0 }])
-      expect(await flow.start(null, { id: 'a' })).toEqual({ id: 'a', isNew: false })
+      expect(await flow.start(null, { id: 'a' })).toEqual({ id: 'a', isNew: false, existing: 'open' })
       expect(await result).toBeGreaterThanOrEqual(dueMs)
       expect(begun.get('a')).toSatisfy((atMs: number) => atMs >= dueMs && atMs < dueMs + 2_000)
       expect(await flow.status('a')).not.toHaveProperty('dueMs')

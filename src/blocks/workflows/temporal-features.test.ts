@@ -120,7 +120,9 @@ feature(
     await sleep('1m')
     await child.terminate('2')
     expect(await flow.result(id)).toEqual(
-      ['time was up', 'is taken', 'terminated'].map((text) => expect.stringContaining(text)),
+      ['time was up', 'child#2: child 1 was rolled back', 'terminated'].map((text) =>
+        expect.stringContaining(text),
+      ),
     )
   },
 )
@@ -176,7 +178,9 @@ feature(
       cause: { name: 'RangeError' },
     })
     expect(await flow.update(id, 'add', 2)).toBe(3)
-    await expect(flow.update(id, 'unknown')).rejects.toThrow('ended without replying')
+    await expect(flow.update(id, 'unknown', null, { timeout: '2h' })).rejects.toThrow(
+      'ended without replying',
+    )
     await expect(flow.update(id, 'add', 1)).rejects.toMatchObject({ code: 'conflict', outcome: 'none' })
     expect([await flow.result(id), await flow.update(id, 'add', 1, { key: 'once' })]).toEqual([3, 1])
   },

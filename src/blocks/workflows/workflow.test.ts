@@ -160,14 +160,14 @@ crashing(
 )
 
 crashing(
-  'a child that loses a race is cancelled, and a taken id fails its step',
+  'a child that loses a race is cancelled, and a step with its id gets that outcome',
   async ({ althing, sleep }) => {
     const slow = althing.workflows.open('slow', (saga) => saga.waitFor('never'))
     const parent = althing.workflows.open('parent', async (saga) => {
       await saga.race({ done: saga.child('try', slow, null, { id: 'x' }), late: saga.sleep('limit', '1h') })
       return await saga.child('try', slow, null, { id: 'x' }).catch(({ message }: Error) => message)
     })
-    expect(await parent.run(null)).toBe('try#2: the id x is taken by another slow')
+    expect(await parent.run(null)).toBe('try#2: slow x was rolled back: its parent cancelled it')
     await sleep('1m')
     expect((await slow.status('x')).state).toBe('aborted')
   },
@@ -307,6 +307,7 @@ const steps =
     for (const name of names) await (name === 'go' ? saga.waitFor(name) : saga.step(name, () => name))
   }
 
+// A skip is offered only if it repeats nothing.
 test.each<[string, Body, string]>([
   ['renamed', steps('bill', 'go'), 'step "charge", but the code asks for "bill" instead'],
   ['inserted', steps('check', 'charge', 'go'), 'step "charge", but the code asks for "check" instead'],
@@ -315,7 +316,7 @@ test.each<[string, Body, string]>([
   ['made a sleep', (saga) => saga.sleep('charge', 1), '"charge" as a step, but the code makes it a sleep'],
 ])(
   'code with a step %s suspends the saga until it is rolled back, and a replay finds it',
-  (_, changed, text) =>
+  (change, changed, text) =>
     testWorkflow(async ({ althing, sleep }) => {
       const original = steps('charge', 'go', 'ship')
       let body = original
@@ -331,7 +332,7 @@ test.each<[string, Body, string]>([
       expect(await order.status('7')).toMatchObject({
         parked: expect.stringContaining(text),
         steps: [{ name: 'charge' }, { name: 'go', state: 'waiting' }],
-        actions: ['cancel', 'retry', 'skip'],
+        actions: ['cancel', 'retry', ...(['removed', 'returned early'].includes(change) ? ['skip'] : [])],
       })
       body = original
       await sleep('2m')

@@ -1,6 +1,6 @@
 // Each test begins a run, gives it the marks that an earlier setting stored, and lets it go on.
 import { setTimeout as realSleep } from 'node:timers/promises'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { z } from 'zod'
 import { putJson, readKeys, recordIn } from '../../../core/block/key-operations.ts'
 import { type App, keysUnder, simulate, sleep } from '../../../core/block/test-bed.test-support.ts'
@@ -87,7 +87,7 @@ describe('the marks that workers of 0.7 read', () => {
       const body = after((workflow) => workflow.waitFor('never'))
       const { flow, go } = await begunUnder(app, setting, body)
       const terminate = () => flow.terminate('a')
-      for (const act of [go, terminate, () => flow.resume('a'), () => flow.restart('a', { from: 'never' })]) {
+      for (const act of [go, terminate, () => flow.resume('a'), () => flow.restart('a', { step: 'never' })]) {
         await act()
         await sleep(app.world, 1_000)
         expect(await storedMarks(app.store)).toEqual(marksOf[setting])
@@ -173,6 +173,7 @@ test.each([
   ['0.6', new Date(5), new Set([1])],
 ] as const)('under %s, the results of steps keep the types that they had', (setting, date, set) =>
   simulate(async (app) => {
+    using _ = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
     const body = after((workflow) => workflow.step('read', () => [new Date(5), new Set([1])]))
     const { flow, go } = await begunUnder(app, setting, body)
     await go()
@@ -231,23 +232,27 @@ test.each([
   },
 )
 
-test('under 0.5, a replay waits for a call after a timer, although the step has no mark', async () => {
+test('under 0.6, a replay waits for a call after a timer, although the step has no mark', async () => {
   await using althing = await open('memory:', { logger: { log() {} } })
-  const flow = althing.workflows.open('flow', async (workflow) => {
-    const late = realSleep(30).then(() => workflow.step('late', () => 1))
-    void late.then(() => workflow.setState('waiting'))
-    await workflow.step('beside', () => late).catch(() => {})
-    return await workflow.waitFor('go')
+  let isReplay = false
+  const flow = althing.workflows.open('flow', (workflow) => {
+    const step = () => workflow.step('late', () => 1)
+    const wait = () => workflow.waitFor('go')
+    // The replay reaches the two calls in the other order.
+    const [first, second] = isReplay ? [wait, step] : [step, wait]
+    const early = realSleep(5).then(first)
+    return Promise.all([early, (isReplay ? realSleep(100) : early).then(second)])
   })
   await flow.start(null, { id: 'a' })
   const isResting = async () => recordIn<RunRecord>(await storedKey(althing.raw, 'a')).job === undefined
   await expect.poll(async () => (await flow.status('a')).openSteps.includes('go') && isResting()).toBe(true)
   await rewrite(althing.raw, ({ steps }) => ({
-    ...marksOf['0.5'],
+    ...marksOf['0.6'],
     steps: steps.map((step) => ({ ...step, isLate: undefined })),
   }))
+  isReplay = true
   await flow.signal('a', 'go', 3)
-  expect(await flow.result('a')).toBe(3)
+  await expect.poll(async () => (await flow.status('a')).runState, { timeout: 10_000 }).toBe('completed')
 })
 
 test('a run that failed under 0.4 counts as exhausted, and its late requests expire with it', () =>

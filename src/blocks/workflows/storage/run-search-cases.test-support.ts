@@ -245,7 +245,7 @@ function testLifeCycle(open: OpenAlthing): void {
   test('a run is found before any worker has seen it', async () => {
     const althing = await open()
     await althing.workflows.open('order').start(null, { id: '1', key: 'ada', tags: ['web'] })
-    expect(await idsOf(althing, { key: 'ada', tags: ['web'], state: 'running', order: 'newest' })).toEqual([
+    expect(await idsOf(althing, { key: 'ada', tags: ['web'], state: 'queued', order: 'newest' })).toEqual([
       '1',
     ])
   })
