@@ -141,7 +141,7 @@ describe.each(Object.entries(frameworks))('%s', (_, start) => {
     althing.resilience.policy('payments')
     mayKnow = true
     const [status, text] = await ask('/readyz')
-    const healthy = { isReady: true, problems: {}, breakers: { payments: 'closed' } }
+    const healthy = { isReady: true, problems: {}, breakers: { payments: 'closed' }, store: 'up' }
     expect([status, JSON.parse(String(text))]).toEqual([200, healthy])
     if (middleware === undefined) return
     await middleware.drain()
@@ -210,7 +210,7 @@ test('a shared limit counts the requests to all instances together', async () =>
   expect(served).toBeLessThanOrEqual(6)
 })
 
-test('an instance that cannot reach its store is not ready, unless it is asked without that', async () => {
+test('an instance that cannot reach its store stays ready, unless the probe includes the store', async () => {
   const own = await open('memory:')
   const app = express().use(createMiddleware({ althing: own, health: { details: () => true } }))
   const server = await listening(createServer(app))
@@ -219,13 +219,13 @@ test('an instance that cannot reach its store is not ready, unless it is asked w
     const answer = await fetch(server.url + path)
     return { status: answer.status, body: await answer.json() }
   }
-  expect((await ask('/readyz')).status).toBe(200)
+  expect((await ask('/readyz?include=store')).status).toBe(200)
   await own.raw.close()
-  await waitFor(async () => expect((await ask('/readyz')).status).toBe(503))
-  expect((await ask('/readyz')).body).toMatchObject({
+  await waitFor(async () => expect((await ask('/readyz?include=store')).status).toBe(503))
+  expect((await ask('/readyz?include=store')).body).toMatchObject({
     problems: { store: expect.stringContaining('closed') },
   })
-  expect((await ask('/readyz?exclude=store')).status).toBe(200)
+  expect((await ask('/readyz')).status).toBe(200)
   await own.close()
 })
 
