@@ -30,7 +30,7 @@ async function opened(url: string, options = {}): Promise<Althing> {
 /** Creates the schema without the tables of workflows, as earlier releases did. */
 async function createWithoutRunTables(url: string): Promise<void> {
   await using command = await open(url, { timeout: '2m', ...commandOptions })
-  await command.queues.open('mail').counts()
+  await command.queues.open('mail').cancel('none')
   expect(await hasTables(url)).toBe(false)
 }
 

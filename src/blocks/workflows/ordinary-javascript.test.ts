@@ -232,7 +232,7 @@ describe('a child with a used id', () => {
         expect([await index.result('busy'), [...undone]]).toEqual(['busy', ['own']])
         expect((await imports.status('1'))?.unresolved ?? []).toEqual([])
       },
-      effort({}, crashing),
+      { crashes: effort(false, true) },
     ))
 
   test('gets the failure of that run, and its result after a resume', () =>

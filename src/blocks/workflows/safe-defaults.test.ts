@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest'
-import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
+import { simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import { replayWorkflow, testWorkflow } from '../../testing/workflows/index.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
