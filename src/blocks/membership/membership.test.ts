@@ -55,8 +55,8 @@ describe('members over datagrams', () => {
     await bed.until(() => bed.allSee('m5', 'recovered') && bed.members.get(5)?.live().length === 12)
   })
 
-  test.each(['maxMembers', 'maxMembers'])('refuse members beyond %s', async (option) => {
-    const bed = new Bed(1, 4, { [option]: 2 })
+  test('refuse members beyond maxMembers', async () => {
+    const bed = new Bed(1, 4, { maxMembers: 2 })
     await bed.until(() => bed.running.some((each) => each.stats.refusedMembers > 0))
   })
 

@@ -81,9 +81,11 @@ export const faultCases: Cases = {
         past,
         'older revisions are still readable after a restart',
       )
-      check.equal(await scene.revision(), revision)
+      // A store may skip revisions at a restart, so that a restored snapshot repeats no fencing token.
+      const resumed = await scene.revision()
+      check.ok(resumed >= revision, 'the revision never goes back')
       check.deepEqual(await scene.store.keepLeaseAlive(grant.lease), grant)
-      check.equal((await scene.store.revokeLease(grant.lease)).revision, revision + 1)
+      check.equal((await scene.store.revokeLease(grant.lease)).revision, resumed + 1)
       check.equal(await scene.valueOf('c'), undefined)
     },
   },
