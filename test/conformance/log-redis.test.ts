@@ -92,11 +92,9 @@ if (unavailable === undefined) {
         await using althing = await open('memory:', { log: server.url })
         const orders = althing.topics.open<string>('orders', { partitions: 1 })
         await orders.publish('a lamp')
-        await using consumer = orders.consume('billing', { from: 'start' })
-        expect((await consumer[Symbol.asyncIterator]().next()).value).toMatchObject({
-          data: 'a lamp',
-          offset: 0,
-        })
+        const messages = orders.consume('billing', { from: 'start' })[Symbol.asyncIterator]()
+        expect((await messages.next()).value).toMatchObject({ data: 'a lamp', offset: 0 })
+        await messages.return?.()
         expect(await (await openLog()).topics()).toEqual([{ name: 'orders', partitions: 1 }])
         vi.stubEnv('ALTHING_LOG_URL', server.url)
         const { out } = await runCommand(['topics', 'messages', 'orders', '--url', 'memory:'])

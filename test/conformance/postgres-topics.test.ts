@@ -70,8 +70,9 @@ async function fill({ topics, files }: Althing): Promise<void> {
 
 async function expectFilled({ topics, files }: Althing): Promise<void> {
   expect(await dataOf(topics.open('t').read({ until: 'end' }))).toEqual([2, 3, 4])
-  await using consumer = topics.open('t').consume('g')
-  expect((await consumer[Symbol.asyncIterator]().next()).value).toMatchObject({ data: 4, offset: 4 })
+  const messages = topics.open('t').consume('g')[Symbol.asyncIterator]()
+  expect((await messages.next()).value).toMatchObject({ data: 4, offset: 4 })
+  await messages.return?.()
   await topics.events('e', { types }).append('a', paid(20), { expectedVersion: 20 })
   expect(await dataOf(topics.events('e', { types }).read('a'))).toEqual(upTo(21))
   expect(Buffer.from(await files.read('/f')).toString()).toBe('x'.repeat(600_000))
