@@ -47,9 +47,9 @@ export const sqlWorkflowsIn = (pool: pg.Pool): Scenario => ({
     )
     await assert.rejects(workflows.open('booked').erase('1'), /SQL step/)
     await workflows.open('booked').erase('1', { databases: [postgres(pool)] })
-    // The table is in `public` if a release before 0.5 created it.
+    // Its schema depends on the release that created it.
     const { rows } = await pool.query<{ name: string }>(
-      "select oid::regclass::text as name from pg_class where relname = 'althing_steps'",
+      "select oid::regclass::text as name from pg_class where relname = 'althing_steps' and relkind = 'r'",
     )
     assert.equal(rows.length, 1)
     assert.equal((await pool.query(`select from ${rows[0]?.name} where result is not null`)).rowCount, 0)
