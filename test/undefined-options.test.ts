@@ -251,7 +251,8 @@ describe('an option that is `undefined` counts as not given, by', () => {
     expect((await route(new Request('http://127.0.0.1/work'))).status).toBe(401)
   })
 
-  test('the test kit of sagas', () => testWorkflow(({ sleep }) => sleep('1d'), none('SagaTestOptions')))
+  test('the test kit of workflows', () =>
+    testWorkflow(({ sleep }) => sleep('1d'), none('WorkflowTestOptions')))
 
   test('the test kit of workflows', () =>
     testWorkflow(({ sleep }) => sleep('1d'), none('WorkflowTestOptions')))
@@ -260,7 +261,7 @@ describe('an option that is `undefined` counts as not given, by', () => {
     await simulated(async (world, store) => {
       await using transactions = new TransactionService({ store, world })
       const saga = transactions.open('a', (run) => run.step('one', () => 1, none('StepOptions')), {
-        ...none('SagaOptions'),
+        ...none('WorkflowOptions'),
         ...none('WorkflowOptions'),
       })
       expect(await saga.run(0, none('StartOptions'))).toBe(1)

@@ -224,7 +224,7 @@ export async function open(target: string | OwnClient, options: OpenOptions = {}
   if (dry !== undefined) {
     dry.opened(typeof target === 'string' ? target : undefined)
     const { silentEngine } = await lateModule(() => import('../engines/open/awaited-store.ts'))
-    const { store, world } = silentEngine(options)
+    const { store, world } = silentEngine()
     const { configKeys, serverless } = options
     return new Althing(store, world, { configKeys, serverless, accept: guarantees })
   }

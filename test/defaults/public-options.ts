@@ -4,7 +4,7 @@ import ts from 'typescript-5'
 const optionsName = /options$|opts$/i
 /** Records that public calls take, but whose fields are data. */
 const records =
-  /^(ClusterNode|ClusterView|KeyRange|NewRecord|RangeRequest|replayWorkflow|SagaHistory|StepHistory|StoreCapabilities|StoreConfiguration|TopicSettings|WatchRequest)[.(]/
+  /^(ClusterNode|ClusterView|KeyRange|NewRecord|RangeRequest|replayWorkflow|WorkflowHistory|StepHistory|StoreCapabilities|StoreConfiguration|TopicSettings|WatchRequest)[.(]/
 
 /**
  * The optional fields that a user can pass, by their declaration: those of each exported `…Options` type, of each parameter of a public

@@ -103,7 +103,7 @@ const actorCalls = table(hosted, [
     notes.call('a', 'take', json(n)),
   ),
   limit("timeoutMs of an actor's call", { max: 60_000 }, invalid('timeoutMs'), (notes, n) =>
-    notes.call('a', 'take', '', { timeoutMs: n }),
+    notes.call('a', 'take', '', { timeout: n }),
   ),
   limit(
     'actor calls of a process',

@@ -69,10 +69,10 @@ const store = table(inMemory, [
 
 const embedded = table(simulated, [
   limit('leasesMax', { max: 1_000_000 }, invalid('leasesMax'), ({ world }, n) =>
-    openLocalStore({ world, bounds: { leasesMax: n } }),
+    openLocalStore({ world, bounds: { maxLeases: n } }),
   ),
   limit('keysPerLeaseMax', { max: 1_000_000 }, invalid('keysPerLeaseMax'), ({ world }, n) =>
-    openLocalStore({ world, bounds: { keysPerLeaseMax: n } }),
+    openLocalStore({ world, bounds: { maxKeysPerLease: n } }),
   ),
   limit(
     'writes that wait',

@@ -33,7 +33,7 @@ test('an actor owns and erases work with only the documented permissions', async
   const blocks = ['actors:users', 'workflows', 'bus', 'queues:mail', 'queues:mail/endings/actors/users']
   const cluster = await NodeCluster.start(1, { blocks })
   onTestFinished(() => cluster.stop())
-  await using althing = await cluster.open({ timeout, compatibility: '0.5' })
+  await using althing = await cluster.open({ timeout })
   const output = (id: string) => althing.bus.live(id)
   const runs = althing.workflows.open('run', (workflow) => workflow.waitFor('go'), {
     output,

@@ -35,7 +35,7 @@ export async function openShop(
   const log = (level: string, message: string): void => {
     if (level === 'warn' || level === 'error') outside.warnings.push(message)
   }
-  const althing = await open(url, { compatibility: '0.6', logger: { log }, ...options })
+  const althing = await open(url, { logger: { log }, ...options })
   const jobs = althing.queues.open<string>(name)
   jobs.process(({ data }) => outside.work('job', data), { concurrency: 5 })
   const orders = althing.workflows.open(name, (flow, id: string) =>
