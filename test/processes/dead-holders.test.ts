@@ -122,7 +122,7 @@ test
     const { url } = await serving(PostgresServer.start())
     const script = 'echo "{\\"event\\":\\"held\\",\\"pid\\":$$}"; exec sleep 600 >/dev/null 2>&1'
     const args = ['lock', 'import', '--url', url, '--ttl', '10m', '--', 'sh', '-c', script]
-    const locker = Child.command(args, { env: { ALTHING_COMPATIBILITY: '0.6' } })
+    const locker = Child.command(args)
     const pid = (await locker.event({ event: 'held' })).pid as number
     cleanups.push(() => void process.kill(pid))
     const other = await until('waiting', worker(url))
@@ -135,7 +135,7 @@ test.concurrent('a command that reaches a folder through its owner does not take
   const url = `file:${scratchFolder('dead-holder')}`
   await until('marked', worker(url))
   const args = ['lock', 'import', '--url', url, '--wait', '1s', '--', 'true']
-  const locker = Child.command(args, { env: { ALTHING_COMPATIBILITY: '0.6' } })
+  const locker = Child.command(args)
   await eventually('the command ends', () => !locker.isRunning)
   expect((await locker.ended).code).toBe(124)
 })

@@ -49,11 +49,7 @@ async function curl(port: number, path: string, method = 'GET'): Promise<string>
 }
 
 async function startGateway(flags = ''): Promise<Child> {
-  const child = althing(
-    `gateway --service shop --compatibility 0.5${flags}`,
-    '--listen',
-    `127.0.0.1:${gateway}`,
-  )
+  const child = althing(`gateway --service shop${flags}`, '--listen', `127.0.0.1:${gateway}`)
   await eventually('the gateway answers', () => curl(gateway, '/stock'))
   return child
 }
