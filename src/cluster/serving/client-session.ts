@@ -48,7 +48,6 @@ export interface ClientSessionOptions {
   readonly access: SessionAccess
   /** Throws while the node may serve no data. */
   readonly assertServing?: (() => void) | undefined
-  /** Throws `incompatible-peer` while a member may not know this version of the messages between nodes. */
   status(): NodeStatus
   block(peers: readonly number[]): void
   ended(): void

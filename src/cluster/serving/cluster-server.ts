@@ -36,7 +36,6 @@ export interface ClusterServerOptions {
   admitPeer(hello: Hello): void
   /** Throws while the node may serve no data. */
   readonly assertServing?: () => void
-  /** Throws `incompatible-peer` while a member may not know this version of the messages between nodes. */
   /** Of group 1. */
   readonly protocol: ConsensusProtocol
   /** Calls back when what this node knows of the groups is as new as the call. */
