@@ -318,8 +318,8 @@ export class WorkflowRun {
 
   /** The error of a helper that the function never awaited counts as its own. */
   #throwUnawaited(): void {
-    const { turns, lifecycle } = this.#execution
-    const unawaited = turns.unawaited
+    const { turns, lifecycle, record } = this.#execution
+    const unawaited = record.quirks?.ignoresUnawaitedErrors ? undefined : turns.unawaited
     if (unawaited !== undefined && lifecycle.phase === 'running') this.#throw(unawaited.error)
   }
 

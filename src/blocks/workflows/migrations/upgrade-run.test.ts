@@ -255,6 +255,24 @@ test('under 0.6, a replay waits for a call after a timer, although the step has 
   await expect.poll(async () => (await flow.status('a')).runState, { timeout: 10_000 }).toBe('completed')
 })
 
+test.each([
+  ['0.5', 'completed'],
+  ['0.6', 'failed'],
+] as const)('under %s, a run whose unawaited helper has thrown is %s', (setting, state) =>
+  testWorkflow(async ({ althing, sleep }) => {
+    const flow = althing.workflows.open('flow', async (workflow) => {
+      void workflow.step('mail', () => {}).then(() => Promise.reject(new Error('no address')))
+      await workflow.waitFor('go')
+    })
+    await flow.start(null, { id: 'a' })
+    await sleep('1s')
+    await rewrite(althing.raw, () => marksOf[setting])
+    await flow.signal('a', 'go')
+    await sleep('1s')
+    expect((await flow.status('a')).runState).toBe(state)
+  }),
+)
+
 test('a run that failed under 0.4 counts as exhausted, and its late requests expire with it', () =>
   testWorkflow(async ({ althing, sleep }) => {
     const fail = () => Promise.reject(new Error('503'))

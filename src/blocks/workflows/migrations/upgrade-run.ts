@@ -30,7 +30,12 @@ const upTo06 = {
   toleratesRefusedInput: true,
   defaultKeepMs: 7 * dayMs,
 } as const
-const upTo05 = { ...upTo06, allowsNesting: true, valueDialect: 'internal+dates' } as const
+const upTo05 = {
+  ...upTo06,
+  allowsNesting: true,
+  ignoresUnawaitedErrors: true,
+  valueDialect: 'internal+dates',
+} as const
 const upTo04 = { ...upTo05, valueDialect: 'internal', defaultKeepMs: dayMs } as const
 
 const quirksBySetting = new Map<string, Omit<RunQuirks, 'marks'>>([

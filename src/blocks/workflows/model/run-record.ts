@@ -202,6 +202,8 @@ export interface RunQuirks {
   readonly matchesStepsByName?: true
   /** A step that is called inside another step runs, with a warning. */
   readonly allowsNesting?: true
+  /** The error of an async helper that the function never awaits does not fail the run. */
+  readonly ignoresUnawaitedErrors?: true
   /** How its results and state are written. Such a dialect may turn a `Date` into text, and a `Map` into `{}`. */
   readonly valueDialect?: ValueDialect
   /** A step may lack `isLate`, although the function called it after a timer or I/O of its own. */
