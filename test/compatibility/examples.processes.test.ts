@@ -58,14 +58,16 @@ describe.skipIf(releaseUnavailable(commit))(`release ${commit}`, () => {
     { name: 'agents', template: 'agents', framework: 'hono' },
   ]
   for (const { name, template, framework } of services)
-    test(`its starter passes its own tests: ${name}`, longUnless(name === 'express'), async () => {
+    test(`its starter passes its own tests: ${name}`, longUnless(name === 'express'), async ({ signal }) => {
+      // The simulated code is the same for all frameworks, so only one of them runs every seed.
+      const env = { ...process.env, ALTHING_SEEDS: name === 'hono' ? undefined : '1' }
       const folder = inCache(`starter-${name}`)
       extractRelease(commit, folder, 'apps/starter')
       const tests = buildService(join(folder, 'apps/starter', template, 'src'), framework)
       const { stdout } = await promisify(execFile)(
         process.execPath,
         ['--test', '--test-reporter=tap', ...tests],
-        { cwd: folder },
+        { cwd: folder, env, signal },
       ).catch((error: { stdout: string }) => error)
       expect(stdout).toMatch(/^# pass [1-9]\d*\n# fail 0\n# cancelled 0$/m)
     })
