@@ -218,17 +218,18 @@ test.for([servers[3], others[1], others[2]])(
 test.for([servers[0], servers[1], servers[3], others[1]])(
   'a rollback to the previous release without `log` is refused on %s',
   { tags: 'long' },
-  async ([name, missing, start], { skip }) => {
+  async ([, missing, start], { skip }) => {
     if (missing !== undefined) skip(missing)
     const previous = await importOfPrevious({ skip })
     const url = await start()
     await moveTopics(url, (await (kafkaServers ??= KafkaServers.start())).url)
     await using althing = await previous.open(url, settled)
-    const topic = althing.topics.open('t')
-    await expect(topic.publish(2, { timeout: 3_000 })).rejects.toThrow()
-    if (name === 'Redis') await expect(althing.topics.list({ timeout: 3_000 })).rejects.toThrow()
-    else if (name !== 'NATS') await expectGroupStops(althing)
+    await expect(althing.topics.open('t').publish(2, { timeout: 3_000 })).rejects.toThrow('moved to kafka:')
+    await expectGroupStops(althing)
+    await althing.close()
     await run('unseal', url)
+    await using restarted = await previous.open(url, settled)
+    const topic = restarted.topics.open('t')
     expect(await topic.publish(3)).toMatchObject({ offset: 1 })
     expect((await topic.consume('g')[Symbol.asyncIterator]().next()).value).toMatchObject({ data: 1 })
   },
