@@ -208,11 +208,11 @@ Areas
   workflows-asleep    a worker's memory and CPU beside a million sleeping sagas, or --jobs of them
   workflows-children  a workflow with 5,000 children beside one with 500, and beside DBOS
   workflows-latest    one key's newest runs among 100,000 ended ones, or --jobs of them, in a folder, on PostgreSQL and on Redis
-  workflows-release   workflows of three steps beside release 0.5, in a folder, on PostgreSQL and on Redis
+  workflows-release   workflows of three steps beside release 0.7, in a folder, on PostgreSQL and on Redis
   workflows-search    finding ten parked workflows among a million, or --jobs of them, beside among 10,000
   workflows-tables    PostgreSQL's tables: workers in other processes beside DBOS's queue; 500,000 ended runs, or --jobs; 45 rounds without vacuum
-  values              the CPU that plain JSON costs in each block, beside release 0.5
-  actors              counters and appends beside workerd, Restate, Redis and version 0.2; the cost of long histories and of timers
+  values              the CPU that plain JSON costs in each block, beside release 0.7
+  actors              counters and appends beside workerd, Restate, Redis and version 0.7; the cost of long histories and of timers
   scale-out           actors on 1 to 8 PostgreSQL servers: each server's share of the work, and throughput with capped links
   fleet               1 and 16 processes on one PostgreSQL with slow commits, beside plain SQL, DBOS, pg-boss and Emmett
   shards              single keys by number of shards and by style, beside Redis Cluster; 100 machines in the simulator

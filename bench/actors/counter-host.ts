@@ -5,7 +5,8 @@ import { type Counted, type CounterLoad, keepCalling } from './counters.ts'
 
 const [entry, url, port] = process.argv.slice(2) as [string, string, string]
 const { open } = (await import(entry)) as typeof import('althing')
-const althing = await open(url)
+// Release 0.7 behaves like this version only with its setting.
+const althing = await open(url, { compatibility: '0.7' })
 const counters = openCounters(althing)
 await counters.host()
 

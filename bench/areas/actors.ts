@@ -39,7 +39,7 @@ const sides = {
   PostgreSQL: { unavailable: engineTable.postgres.unavailable, start: startRemoteCounters },
   upsert: { unavailable: engineTable.postgres.unavailable, start: startUpsertCounters },
   now: { unavailable: () => undefined, start: () => startCounterHost('in the host') },
-  '0.2': { unavailable: () => undefined, start: startRelease },
+  '0.7': { unavailable: () => undefined, start: startRelease },
 }
 type SideName = keyof typeof sides
 
@@ -68,10 +68,10 @@ const matches = {
     loads: [counterLoads],
   },
   upsert: { pairs: [['PostgreSQL', 'upsert']], loads: [writeLoads] },
-  release: { pairs: [['now', '0.2']], loads: [counterLoads], goal: { must: 0.95 } },
+  release: { pairs: [['now', '0.7']], loads: [counterLoads], goal: { must: 0.95 } },
 } satisfies Record<string, Match>
 
-/** Durable actors beside their peers and version 0.2, and their cost as histories, timers and awake actors grow. */
+/** Durable actors beside their peers and version 0.7, and their cost as histories, timers and awake actors grow. */
 export async function benchActors(options: BenchOptions, print: Print): Promise<AreaResult> {
   const figures: Figure[] = []
   const described: Record<string, string> = {}
@@ -172,7 +172,7 @@ async function onEngines(
 }
 
 async function startRelease(): Promise<CounterSide> {
-  const release = await cachedRelease('e6541b5')
+  const release = await cachedRelease()
   if ('missing' in release) throw new Error(release.missing)
   return await startCounterHost('in the host', pathToFileURL(release.entry).href)
 }

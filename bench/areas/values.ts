@@ -1,4 +1,4 @@
-// What plain JSON costs in each block, beside release 0.5. The store is in memory, so that values weigh the most.
+// What plain JSON costs in each block, beside release 0.7. The store is in memory, so that values weigh the most.
 // Both sides do the same calls on one thread, so they compile and collect garbage in the same turns.
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -27,10 +27,10 @@ async function startSide(entry: string, env: NodeJS.ProcessEnv = {}) {
 }
 
 export async function benchValues(print: (text: string) => void): Promise<AreaResult> {
-  const release = await cachedRelease('3928da52')
+  const release = await cachedRelease()
   if ('missing' in release) throw new Error(release.missing)
   using now = await startSide('althing')
-  using then = await startSide(pathToFileURL(release.entry).href, { ALTHING_COMPATIBILITY: '0.5' })
+  using then = await startSide(pathToFileURL(release.entry).href, { ALTHING_COMPATIBILITY: '0.7' })
   const figures: Figure[] = []
   for (const name of Object.keys(workloads)) {
     const [ours, peer] = [[] as number[], [] as number[]]
@@ -41,7 +41,7 @@ export async function benchValues(print: (text: string) => void): Promise<AreaRe
         if (turn >= 0) costs.push(cost)
       }
     figures.push({
-      name: `${name} / 0.5`,
+      name: `${name} / 0.7`,
       unit: 'µs of CPU',
       better: 'less',
       ours,
@@ -52,7 +52,7 @@ export async function benchValues(print: (text: string) => void): Promise<AreaRe
   print(tableOfFigures(figures))
   const setup = {
     ours: 'this version',
-    peer: "release 0.5 with '0.5'",
+    peer: "release 0.7 with '0.7'",
     figures: figures.map(reportOf),
   }
   return { area: 'values', ...headlineOf(figures[0]), setup }

@@ -62,7 +62,7 @@ export async function benchWorkflowsBesideRelease(
   { seconds, rounds }: BenchOptions,
   print: Print,
 ): Promise<AreaResult> {
-  const release = await cachedRelease('3928da52')
+  const release = await cachedRelease()
   if ('missing' in release) throw new Error(release.missing)
   const old = (await import(pathToFileURL(release.entry).href)) as { open: typeof open }
   const figures: Figure[] = []
@@ -70,16 +70,16 @@ export async function benchWorkflowsBesideRelease(
     await using ourStore = await emptyStore(engine)
     await using oldStore = await emptyStore(engine)
     await using now = await open(ourStore.url, { timeout: '1m' })
-    await using then = await old.open(oldStore.url, { timeout: '1m' })
+    await using then = await old.open(oldStore.url, { timeout: '1m', compatibility: '0.7' })
     const [ours, peer] = [ourThreeSteps(now), ourThreeSteps(then)]
     for (const callers of [1, 50]) {
       const of = await inTurn([ours, peer], callers, seconds, rounds)
       const sides = { ours: of(ours, 'perSecond'), peer: of(peer, 'perSecond') }
-      const name = `${engine}: three steps, ${callers} at once / 0.5`
+      const name = `${engine}: three steps, ${callers} at once / 0.7`
       figures.push({ name, unit: '1/s', better: 'more', ...sides, goal: { must: 0.9 } })
     }
   }
   print(tableOfFigures(figures))
-  const setup = { ours: 'this version', peer: 'release 0.5', figures: figures.map(reportOf) }
+  const setup = { ours: 'this version', peer: 'release 0.7', figures: figures.map(reportOf) }
   return { area: 'workflows-release', ...headlineOf(figures[3]), unit: 'workflows/s', setup }
 }

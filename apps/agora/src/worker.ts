@@ -12,7 +12,6 @@ import type { Minds } from './app/thinking/minds.ts'
 import { serviceNames, servicesOf } from './app/services/index.ts'
 import { warningOf } from './app/warning.ts'
 import { WorkerServer } from './app/worker-server.ts'
-import { workerVersion } from './app/older-workers.ts'
 import { defaultPartitions } from './app/relays/event-log.ts'
 import { agentsMax } from './load/population.ts'
 import { beginThinkers } from './load/thinkers.ts'
@@ -158,7 +157,6 @@ const worker = await WorkerServer.start({
     share === undefined && context.req.header('althing-deadline-ms') === undefined
       ? next()
       : guard(context, next),
-  hasOlderWorkers: () => workers.current.instances.some(({ version }) => version === ''),
   online: () => onlineOnAll(workers.current.instances),
   logError: (error) => process.stderr.write(`${JSON.stringify({ event: 'error', error: String(error) })}\n`),
 })
@@ -168,7 +166,8 @@ const registration = await althing.discovery.register({
   service: values.service,
   id,
   address,
-  version: workerVersion,
+  // Workers of the previous release take a registration without a version for a much older one.
+  version: '2',
   ttl: '10s',
   takeOver: true,
 })

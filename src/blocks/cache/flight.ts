@@ -315,7 +315,7 @@ export class Flight<Value> {
       stored = await Promise.race([loaded, closed.promise])
       // A load that was told to stop may have returned a part of the value, or nothing.
       if (heedsSignal) signal.throwIfAborted()
-      stored = asStored(stored, valueDialects.internal, true)
+      stored = asStored(stored, valueDialects.internal)
       value = settings.parse === undefined ? stored : await settings.parse(stored)
     } catch (error) {
       counts.loadsFailed++

@@ -126,7 +126,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     const { parse, save } = this.#settings
     checkOptionNames(options, [...setOptionNames, 'fence'])
     const entry = newEntry(world, this.#settings, value, keptAs({}, options))
-    const asRead = (): Value => asStored(value, valueDialects.internal, true)
+    const asRead = (): Value => asStored(value, valueDialects.internal)
     const parsed = parse && (await parse(asRead()))
     const put = (call: WriteOptions) => this.#put(key, entry, call)
     if (save !== undefined) return await this.#within(options, put)

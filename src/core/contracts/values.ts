@@ -91,9 +91,9 @@ export function resultJson(field: string, value: unknown, dialect: ValueDialect 
   })
 }
 
-/** The value as other processes read it: itself, unless JSON converts a part or `dropsClasses` is set. Never throws: refusals are left to the write. */
-export function asStored<Value>(value: Value, dialect: JsonDialect, dropsClasses: boolean): Value {
-  let isConverted = dropsClasses && typeof value === 'object'
+/** The value as other processes read it: as JSON gives it back, so without its class. Never throws: refusals are left to the write. */
+export function asStored<Value>(value: Value, dialect: JsonDialect): Value {
+  let isConverted = typeof value === 'object'
   try {
     const text = checkedJson('value', value, dialect, ({ kind }) => (isConverted = kind === 'converted'))
     return isConverted ? (parseExactJson(text) as Value) : value

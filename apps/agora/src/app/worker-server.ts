@@ -23,7 +23,7 @@ import { Sockets } from './api/sockets.ts'
 import { WorkerCounters } from './worker-counters.ts'
 import { Background } from './background.ts'
 import { type Batching, remoteBatching } from './batching.ts'
-import { followOlderWorkers } from './older-workers.ts'
+import { drainPostsTopic } from './migrations/posts-topic.ts'
 import { EventLog } from './relays/event-log.ts'
 import { Relays } from './relays/relays.ts'
 import { Timelines } from './timelines/timelines.ts'
@@ -49,8 +49,6 @@ export interface WorkerServerOptions {
   readonly batching?: Batching
   /** The number of relays of all workers together. Default 4. */
   readonly relayCount?: number
-  /** True while workers of 0.1 or 0.2 run. */
-  readonly hasOlderWorkers?: () => boolean
   /** Of one agent; 0 is no limit. Default {@link limits.agentRequestsPerSecond}. */
   readonly agentRequestsPerSecond?: number
   /** Requests on links that cannot start in this time are refused. Default {@link limits.linkWaitMs}. */
@@ -93,7 +91,7 @@ export class WorkerServer {
   #closing: Promise<void> | undefined
 
   private constructor(options: WorkerServerOptions, hosted: Hosted) {
-    const { althing, id: workerId, online, wall, middleware, logError, hasOlderWorkers } = options
+    const { althing, id: workerId, online, wall, middleware, logError } = options
     const { agora, pictures, batching } = hosted
     const background = new Background({ signal: this.#stop.signal, logError })
     const counters = new WorkerCounters()
@@ -102,8 +100,8 @@ export class WorkerServer {
     this.#hosted = hosted
     this.#background = background
     this.#timelines = new Timelines({ ...hosted, workerId, online, wall, background, counters, warn })
-    const { readers, catchUp, followChanges } = this.#timelines
-    followOlderWorkers({ ...hosted, althing, followChanges, background, hasOlderWorkers })
+    const { readers, catchUp } = this.#timelines
+    drainPostsTopic({ ...hosted, althing, background })
     background.keepOpen(async () => {
       const remover = agora.unusedPictures.process(({ data }) => pictures.remove(data))
       return () => remover.close()
@@ -256,20 +254,20 @@ export class WorkerServer {
 }
 
 async function hostActors(options: WorkerServerOptions): Promise<Hosted> {
-  const { althing, logError, hasOlderWorkers, batching = remoteBatching } = options
+  const { althing, logError, batching = remoteBatching } = options
   const listeners: ((post: Post) => void)[] = []
   const onPublished = (post: Post): void => {
     for (const listener of listeners) listener(post)
   }
-  const log = new EventLog(althing, { partitions: options.relayCount, hasOlderWorkers, onPublished })
+  const log = new EventLog(althing, { partitions: options.relayCount, onPublished })
   const [pictures, findings] = [new Pictures(althing, logError), new Findings()]
   const hasAnswers = options.answers !== undefined
-  const agora = new Agora({ althing, log, pictures, hasOlderWorkers, hasAnswers, wallMs: () => Date.now() })
+  const agora = new Agora({ althing, log, pictures, hasAnswers, wallMs: () => Date.now() })
   const relays = new Relays(althing, { log, findings, logError })
   const settings = { ...hosting, ...batching.actors, ...options.actors }
   const { ttl, listen, advertise } = settings
   const address = { ...(listen && { listen }), ...(advertise && { advertise }) }
-  // Both may share a fixed port. Agents start last, so that workers of 0.2 reach them.
+  // Both may share a fixed port.
   const relayHost = await patiently(() => relays.actors.host({ ttl, ...address }))
   const agentHost = await patiently(() => agora.actors.host(settings))
   return {

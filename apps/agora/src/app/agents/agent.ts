@@ -97,11 +97,7 @@ const followMethods = (log: EventLog) => ({
 })
 
 const postMethods = (log: EventLog, posts: OwnPosts, turns: Turns) => ({
-  /** Only hosts of 0.1 and 0.2 return `forgotten`: a picture for the caller to delete. */
-  async post(
-    self: Agent,
-    input: Omit<Post, 'id' | 'author'>,
-  ): Promise<{ readonly made: Post; readonly forgotten?: string }> {
+  async post(self: Agent, input: Omit<Post, 'id' | 'author'>): Promise<{ readonly made: Post }> {
     recordOf(self)
     if (input.retryKey !== undefined) {
       const earlier = (await posts.all(self)).find(({ retryKey }) => retryKey === input.retryKey)

@@ -17,7 +17,6 @@ export interface AgoraOptions {
   readonly pictures?: Pictures
   /** Default: one with the default number of partitions. */
   readonly log?: EventLog
-  readonly hasOlderWorkers?: (() => boolean) | undefined
   /** Whether a guest's mention starts a turn of that agent. Default false. */
   readonly hasAnswers?: boolean
 }
@@ -45,11 +44,11 @@ export class Agora {
 
   constructor(options: AgoraOptions) {
     this.#options = options
-    const { althing, log = new EventLog(althing), hasOlderWorkers } = options
+    const { althing, log = new EventLog(althing) } = options
     this.unusedPictures = althing.queues.open<string>('agora.unused-pictures', { attempts: 10 })
     const turns =
       options.hasAnswers === true ? althing.workflows.open<Question, unknown>(turnsName) : undefined
-    this.actors = openAgents(althing, log, { unusedPictures: this.unusedPictures, hasOlderWorkers }, turns)
+    this.actors = openAgents(althing, log, { unusedPictures: this.unusedPictures }, turns)
     this.feeds = new Feeds(this.actors)
     this.#turns = turns
   }
@@ -123,9 +122,9 @@ export class Agora {
     const fields = { atMs: wallMs(), ...input, ...(picture === undefined ? {} : { picture }) }
     let unused: string | undefined
     try {
-      const { made, forgotten } = await this.actors.call(author, 'post', fields as Post, keyOf(extra))
+      const { made } = await this.actors.call(author, 'post', fields as Post, keyOf(extra))
       // A retry gets the first post, with the first picture.
-      unused = made.picture === picture ? forgotten : picture
+      unused = made.picture === picture ? undefined : picture
       // The actor starts the answer for certain, but only with its next batch, and a person is waiting.
       if (made.answerer !== undefined && made.atMs === fields.atMs)
         this.#turns?.start(made as Question, startOf(made)).catch(() => {})

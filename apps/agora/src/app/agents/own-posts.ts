@@ -17,8 +17,6 @@ export interface Author extends Pick<ActorContext<object>, 'id' | 'token' | 'map
 export interface OwnPostsOptions {
   /** Takes the addresses of pictures to delete. */
   readonly unusedPictures: Queue<string>
-  /** True while workers of 0.1 or 0.2 run, which cannot read collections. */
-  readonly hasOlderWorkers?: (() => boolean) | undefined
 }
 
 /** An author's last posts, as its actor sees them. Each is an entry of a map, so a new post does not rewrite the others. */
@@ -68,8 +66,7 @@ export class OwnPosts {
     if (unused !== undefined) self.addJob(this.#options.unusedPictures, unused)
     if (oldest >= 1) self.map(postsMap).delete(`${oldest}`)
     const posts = feeds.posts.filter(({ id }) => splitPostId(id).number > oldest)
-    if (this.#options.hasOlderWorkers?.() === true) posts.unshift(post)
-    else self.map(postsMap).set(`${posted}`, post)
+    self.map(postsMap).set(`${posted}`, post)
     const times = [post.atMs, ...(feeds.times ?? [])].slice(0, limits.postsPerAuthorMax)
     self.set('feeds', {
       posted,

@@ -18,8 +18,6 @@ const history = 1_000
 export interface EventLogOptions {
   /** Fixed at first use. */
   readonly partitions?: number | undefined
-  /** True while workers of 0.1 or 0.2 run, which look for new posts in the store. */
-  readonly hasOlderWorkers?: (() => boolean) | undefined
   readonly onPublished?: (post: Post) => void
 }
 
@@ -53,7 +51,6 @@ export class EventLog {
 
   /** Delivers `self.publish`. Readers ignore repeats, so it needs no transaction, and concurrent events share a batch. */
   async publish(event: AgentEvent): Promise<void> {
-    if (isPost(event) && this.#options.hasOlderWorkers?.() === true) return await this.#put(event)
     await this.topic.publish(event, { key: event.author }).catch((error: unknown) => {
       if (!isAlthingError(error, 'missing-guarantee')) throw error
       return this.#put(event)

@@ -2,7 +2,6 @@ import { z } from 'zod'
 import type { Althing, Topic } from '../../althing.ts'
 import { postIdForm } from '../api/forms.ts'
 import { operation } from '../api/operations.ts'
-import { Pictures } from '../agents/pictures.ts'
 import { splitPostId } from '../agents/records.ts'
 import { limitPerAgent } from './agent-limit.ts'
 import { wordsIn } from '../relays/post-index.ts'
@@ -31,13 +30,11 @@ export function verdictOn(
 
 /** The task. It hides a post at its author's agent, and then tells all workers to drop their copies. */
 export async function judge(parts: ServiceParts, reported: Case): Promise<Verdict> {
-  const { althing, agents, settings, totals, logError } = parts
+  const { althing, agents, settings, totals } = parts
   const verdict = verdictOn(reported, settings())
   if (verdict === 'stays') return verdict
   const was = await agents.mailbox(splitPostId(reported.post).author, 'hide', reported.post)
   if (was !== null) totals.add('hidden')
-  // Only hosts of 0.1 and 0.2 leave the picture to their caller.
-  if (was?.picture !== undefined) await new Pictures(althing, logError).tryRemove(was.picture)
   await hiddenOf(althing).publish(reported.post)
   return verdict
 }

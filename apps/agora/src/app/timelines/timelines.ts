@@ -26,7 +26,7 @@ export class Timelines {
   readonly audience: Audience
   readonly readers: Readers
   readonly catchUp: CatchUp
-  readonly followChanges: FollowChanges
+  readonly #followChanges: FollowChanges
   readonly #options: TimelinesOptions
 
   constructor(options: TimelinesOptions) {
@@ -48,7 +48,7 @@ export class Timelines {
         for (const each of subscriptions) each.set(subject, isWanted)
       },
     })
-    this.followChanges = new FollowChanges(agora, this.audience, options.warn)
+    this.#followChanges = new FollowChanges(agora, this.audience, options.warn)
     this.catchUp = new CatchUp({
       audience: this.audience,
       postsSince: (authors, sinceMs) => options.relays.postsSince(authors, sinceMs).then(visible),
@@ -64,7 +64,7 @@ export class Timelines {
 
   close(): void {
     this.readers.close()
-    this.followChanges.close()
+    this.#followChanges.close()
   }
 
   #subscriptionTo(partition: number): Subscription {
@@ -77,7 +77,7 @@ export class Timelines {
       deliver: (delivery) => {
         for (const author of delivery.hasGap === true ? authors() : []) {
           this.audience.invalidate(author)
-          this.followChanges.check(author)
+          this.#followChanges.check(author)
         }
         this.#take(delivery)
       },
@@ -88,7 +88,7 @@ export class Timelines {
     const { findings, counters } = this.#options
     counters.eventsReceived += events.length
     for (const event of events) {
-      if (!isPost(event)) this.followChanges.check(event.author, event.version)
+      if (!isPost(event)) this.#followChanges.check(event.author, event.version)
       else if (!findings.isHidden(event.id)) counters.pushed += this.audience.publish(event)
     }
     for (const post of sample) this.readers.publish(post)
