@@ -1,6 +1,5 @@
 // Every figure in the manual's tables of defaults comes from the code, mostly by way of the pinned list.
 import { expect, test } from 'vitest'
-import { actorLimits } from '../../src/blocks/actors/actor-parts.ts'
 import { headerFrom } from '../../src/blocks/queues/job-options.ts'
 import { failuresKeepMs } from '../../src/blocks/workflows/model/retention.ts'
 import { durationArgument } from '../../src/core/contracts/duration-argument.ts'
@@ -17,7 +16,7 @@ const sources: Record<string, readonly (string | number | undefined)[]> = {
   'BullMQ job': ['DefaultJobOptions.removeOnComplete'],
   // The pinned `attempts` only say when a run shows as parked.
   workflow: [Infinity, 'StartOptions.keepFor', failuresKeepMs],
-  'actor call': ['ActorsOptions.keepKeysFor', actorLimits.receiptMs],
+  'actor call': ['ActorsOptions.keepKeysFor'],
   'actor tell': ['ActorsOptions.attempts', 'ActorsOptions.keepKeysFor'],
   'actor timer or effect': ['ActorsOptions.attempts'],
   task: ['TaskOptions.attempts', 'TaskOptions.keepFor'],

@@ -3,10 +3,8 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 
 // Listeners that pile up on an emitter are a leak, and fail the run. So does an unknown option.
 process.on('warning', (warning) => {
-  // Tests open the data of earlier releases on purpose.
-  if (Reflect.get(warning, 'code') === 'ALTHING_COMPATIBILITY') return
-  // Tests pass dates on purpose, and start workers late. test/seams/warnings.test.ts checks these two.
-  if (/DATE_AS_TEXT|NO_EFFECT/.test(String(Reflect.get(warning, 'code')))) return
+  // Tests start workers late. test/seams/warnings.test.ts checks this warning.
+  if (Reflect.get(warning, 'code') === 'ALTHING_NO_EFFECT') return
   if (['MaxListenersExceededWarning', 'AlthingWarning'].includes(warning.name)) throw warning
 })
 

@@ -4,6 +4,7 @@ import { connect as connectTls, type SecureVersion } from 'node:tls'
 import { type Althing, count, open } from 'althing'
 import dnsPacket from 'dns-packet'
 import { expect } from 'vitest'
+import { waitFor } from '../levels/wait-for.ts'
 import { methods } from '../../src/engines/etcd/messages.ts'
 import { authMethods } from '../../src/compat/etcd/admin-messages.ts'
 import { WireClient as EtcdClient } from '../../src/compat/etcd/wire-client.test-support.ts'
@@ -110,7 +111,9 @@ const operations = table(node, [
     api(node, 'resilience/level', { level, by }, 'PUT'),
   ),
   limit('hours of a forced circuit breaker', { max: 24 }, 'cut', async (node, n) => {
-    const { untilMs } = await api(node, 'resilience/a/force', { state: 'open', for: `${n}h`, by })
+    await node.althing.resilience.policy('a', {}).run(() => {})
+    const force = () => api(node, 'resilience/a/force', { state: 'open', for: `${n}h`, by })
+    const { untilMs } = await waitFor(force)
     return Math.round((untilMs - Date.now()) / 3_600_000)
   }),
   limit('alert rules', { max: 200 }, invalid('200'), async ({ althing: { config } }, n) => {

@@ -68,10 +68,10 @@ const store = table(inMemory, [
 ])
 
 const embedded = table(simulated, [
-  limit('leasesMax', { max: 1_000_000 }, invalid('leasesMax'), ({ world }, n) =>
+  limit('maxLeases', { max: 1_000_000 }, invalid('maxLeases'), ({ world }, n) =>
     openLocalStore({ world, bounds: { maxLeases: n } }),
   ),
-  limit('keysPerLeaseMax', { max: 1_000_000 }, invalid('keysPerLeaseMax'), ({ world }, n) =>
+  limit('maxKeysPerLease', { max: 1_000_000 }, invalid('maxKeysPerLease'), ({ world }, n) =>
     openLocalStore({ world, bounds: { maxKeysPerLease: n } }),
   ),
   limit(
