@@ -4,7 +4,7 @@ import { checkOptionNames } from '../core/contracts/call-options.ts'
 import { hostname } from 'node:os'
 import { applicationLogger } from '../world/application-logger.ts'
 import { ShutdownBudget, type UnfinishedWork } from '../core/block/shutdown-budget.ts'
-import { refuseOlderSetting } from '../core/contracts/retired-setting.ts'
+import { refuseOlderSetting, type RetiredSetting } from '../core/contracts/retired-setting.ts'
 import { reportPlaces } from '../core/admission/place-reports.ts'
 import { detached } from '../core/base/async-context.ts'
 import type { Duration } from '../core/base/duration.ts'
@@ -213,7 +213,7 @@ export async function open(target: string | OwnClient, options: OpenOptions = {}
   // Before anything is opened: what is open must be closed by someone.
   maxStallMsOf(options)
   maxOutageMsOf(options)
-  refuseOlderSetting(options.compatibility)
+  refuseOlderSetting(options.compatibility ?? (options.world as RetiredSetting | undefined)?.compatibility)
   if (options.accept === undefined) acceptedByEnvironment()
   checkHomes(options.homes)
   const isServerless = serverlessOf(options.serverless) !== undefined

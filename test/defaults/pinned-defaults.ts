@@ -5,7 +5,7 @@ import { root } from '../architecture/source-tree.ts'
 import { notFound } from './distant-defaults.ts'
 
 const advice =
-  'A changed default breaks working programs, so restore it. For a new option, copy its line from .cache/defaults.txt to test/defaults/defaults.txt'
+  'A changed default needs its step in the changelog. Then, or for a new option, copy its line from .cache/defaults.txt to test/defaults/defaults.txt'
 
 /** Not a snapshot, which `vitest --update` would rewrite. */
 export function expectPinnedDefaults(found: readonly string[]): void {

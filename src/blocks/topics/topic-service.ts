@@ -268,11 +268,7 @@ export class TopicService extends Service {
   #targetOf(topic: object): Target {
     const target = this.#targets.get(topic)
     if (target === undefined)
-      throw invalidArgument(
-        'topic',
-        topic,
-        "a topic returned by this client's topics.open() or topics.open()",
-      )
+      throw invalidArgument('topic', topic, "a topic returned by this client's topics.open()")
     return target
   }
 

@@ -4,6 +4,7 @@ import { afterEach, expect, test, vi } from 'vitest'
 import { scratchFolder } from '../../../test/processes/support/scratch-folder.ts'
 import { runCommand } from '../../cli/command-run.test-support.ts'
 import { open, openBlobs } from '../../index.ts'
+import { createNodeWorld } from '../../world/node-world.ts'
 
 afterEach(() => void vi.unstubAllEnvs())
 
@@ -24,6 +25,11 @@ test.each(['0.1', '0.6', '0.8', 0.7, ''])('%j is refused before anything is crea
       message: expect.stringContaining(step),
     })
   expect(existsSync(folder)).toBe(false)
+})
+
+test('an older value in the world is refused', async () => {
+  const world = { ...createNodeWorld({ dataFolder: '.' }), compatibility: '0.4' }
+  await expect(open('memory:', { world })).rejects.toThrow(step)
 })
 
 test('an older value in the environment stops programs and commands', async () => {

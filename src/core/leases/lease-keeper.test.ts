@@ -265,6 +265,7 @@ describe('lease keeper', () => {
 
   test('refuses a bound that makes no sense', async () => {
     await withBed(async ({ store, world }) => {
+      expect(() => new LeaseKeeper(store, world, { leasesMax: 1 } as object)).toThrow('not an option')
       for (const maxLeases of [0, -1, 1.5, Number.NaN, 2 ** 32]) {
         expect(() => new LeaseKeeper(store, world, { maxLeases })).toThrow(
           expect.objectContaining({ code: 'invalid-argument', details: { field: 'maxLeases' } }),
