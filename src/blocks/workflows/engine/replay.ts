@@ -225,7 +225,7 @@ export class Replay {
     if (known !== undefined) return earlierCalls >= (known[2] ?? 0)
     const isPassed = this.#lacksNewest || record.state !== 'running'
     if (isPassed && !this.unpatched.has(name)) this.unpatched.set(name, this.#reached.size)
-    if (isPassed) return false
+    if (isPassed || (earlierCalls > 0 && record.quirks?.keepsGuards === true)) return false
     if (patches.length === patchesMax)
       throw refusal(
         'too-large',

@@ -280,7 +280,9 @@ export class RunContext implements WorkflowContext {
 
   setState(value: unknown): void {
     const { attempts, lifecycle, record, calls, dialect } = this.#execution
-    const state = inputText('state', checkLoss('state', value), valueBytesMax, dialect)
+    // A run's own dialect only warns of a loss, and its history may have passed such a state.
+    if (dialect === undefined) checkLoss('state', value)
+    const state = inputText('state', value, valueBytesMax, dialect)
     if (!calls.hasAdvanced) this.drift.see(state)
     if (!this.#isReplaying) lifecycle.note({ isSharedByStep: attempts.size > 0 || undefined })
     else if (record.isSharedByStep === true) return

@@ -273,6 +273,43 @@ test.each([
   }),
 )
 
+test.each([
+  ['0.6', ['early']],
+  ['0.7', ['early', 'late']],
+] as const)(
+  'under %s, a guard in two places, of which the run has passed one, runs %j',
+  (setting, expected) =>
+    simulate(async (app) => {
+      const charged: string[] = []
+      let isMoved = false
+      const { go } = await begunUnder(app, setting, async (workflow) => {
+        const charge = (when: string) => workflow.step('charge', () => void charged.push(when))
+        if (!(isMoved && workflow.patched('move'))) await charge('early')
+        await workflow.waitFor('go')
+        if (isMoved && workflow.patched('move')) await charge('late')
+      })
+      isMoved = true
+      expect([(await go()).runState, charged]).toEqual(['completed', expected])
+    }),
+)
+
+test.each([
+  ['0.4', 'completed'],
+  ['0.7', 'parked'],
+] as const)('under %s, a run that replays a state with NaN is %s', (setting, state) =>
+  simulate(async (app) => {
+    using _ = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+    // Today's code cannot store NaN, so the first task publishes what it became.
+    let share: number | null = null
+    const { go } = await begunUnder(app, setting, (workflow) => {
+      workflow.setState({ share })
+      return workflow.waitFor('go')
+    })
+    share = Number.NaN
+    expect((await go()).runState).toBe(state)
+  }),
+)
+
 test('a run that failed under 0.4 counts as exhausted, and its late requests expire with it', () =>
   testWorkflow(async ({ althing, sleep }) => {
     const fail = () => Promise.reject(new Error('503'))

@@ -26,6 +26,7 @@ const dayMs = 86_400_000
 
 const upTo06 = {
   hasUnmarkedLateCalls: true,
+  keepsGuards: true,
   skipsLateTools: true,
   toleratesRefusedInput: true,
   defaultKeepMs: 7 * dayMs,

@@ -208,6 +208,8 @@ export interface RunQuirks {
   readonly valueDialect?: ValueDialect
   /** A step may lack `isLate`, although the function called it after a timer or I/O of its own. */
   readonly hasUnmarkedLateCalls?: true
+  /** A `patched` guard that was false stays false, until the run continues as new. */
+  readonly keepsGuards?: true
   /** Tools and models from the AI SDK's `prepareCall` are not steps. */
   readonly skipsLateTools?: true
   /** The function gets the stored input as it is, even if the schema refuses it. */
