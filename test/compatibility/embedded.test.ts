@@ -40,8 +40,8 @@ describe.each(releases)('a folder of %s', (release) => {
         const folder = scratchFolder('embedded')
         unpackFolder(readStored(`${name}.json.gz`), folder)
         const options = { configKeys: [testMasterKey], cacheBytes }
-        // With so small a cache, each call reads the disk. All scenarios at once would keep a call waiting for seconds.
-        const atOnce = cacheBytes === undefined ? Infinity : 6
+        // With so small a cache, each call reads the disk. More scenarios at once would keep a call waiting for seconds.
+        const atOnce = cacheBytes === undefined ? undefined : 6
         await using first = await open(`file:${folder}`, options)
         await expectContents(first, name)
         await expectGoesOn(first)

@@ -41,14 +41,17 @@ async function endShortLeases({ raw }: Althing, recorded: readonly unknown[]): P
   }
 }
 
-/** Finishes each scenario that the recorded release began. A failure names its scenario. */
+/**
+ * Finishes each scenario that the recorded release began. A failure names its scenario. Only a few run at once, because
+ * on a busy machine they would use up each other's time limits.
+ */
 export async function expectWorkResumes(
   althing: Althing,
   name: string,
   {
     more,
     except,
-    atOnce = Infinity,
+    atOnce = 12,
   }: { readonly more?: Scenarios; readonly except?: string; readonly atOnce?: number } = {},
 ): Promise<void> {
   const { leases, ...begun } = readJson<Contents>(`${name}.work.json`)
