@@ -8,7 +8,10 @@ export interface Selection {
 /** These run in memory or in a folder, and cover most of `docs/examples`. */
 export const quickExamples: Selection = { files: ['test/documented-examples.test.ts', 'test/readme.test.ts'] }
 
-/** These start servers or search seeds, and take minutes. */
+/**
+ * These start servers or search seeds, and take minutes. `topic-postgres.ts` is only compiled, because its released test
+ * calls the removed `topics.topic`.
+ */
 export const slowExamples: readonly Selection[] = [
   {
     files: [
@@ -21,14 +24,12 @@ export const slowExamples: readonly Selection[] = [
   {
     files: [
       'test/conformance/postgres-jobs.test.ts',
-      'test/conformance/postgres-topics.test.ts',
       'test/conformance/sql-transactions.test.ts',
       'test/processes/frameworks.test.ts',
       'test/processes/rabbit-bridge.test.ts',
     ],
     names: [
       'documented example',
-      "the manual's example",
       'the program on the page',
       'does what its page says',
       'does what the page about it shows',
