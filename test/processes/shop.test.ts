@@ -201,7 +201,7 @@ async function auditBooks(accepted: readonly Order[], refused: readonly Order[],
     expect(shipments).toContainEqual({
       ...ordered,
       id: BigInt(id),
-      placedAt: new Date(placedAt).toISOString(),
+      placedAt: new Date(placedAt),
     })
   }
   for (const order of refused) expect(answers.get(order)?.body).toContain('sold out')

@@ -37,7 +37,7 @@ export interface JobOptions extends MessageOptions, Omit<WriteOptions, 'timeout'
   /** Runs the job even if a job in `after` fails. Default false. */
   readonly afterAny?: boolean
   /** The name of the hook that is called at each ending of this job. See `Queue.onEnd`. Default: none. */
-  readonly onEnd?: string
+  readonly onEnd?: string | undefined
   /**
    * The maximum number of attempts before the job goes to the dead-letter queue. Default: the queue's
    * setting.

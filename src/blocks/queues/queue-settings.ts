@@ -37,7 +37,7 @@ export interface QueueSettingsOptions {
    */
   readonly backoff?: BackoffOption
   /** How long a finished job and its result are kept. Default `'1h'`. */
-  readonly keepFor?: Duration
+  readonly keepFor?: Duration | undefined
   /** How many finished jobs are kept. Default: the newest 1,000. */
   readonly results?: {
     /** The maximum number of results to keep, up to 1,000,000. Default 1,000. */
@@ -46,7 +46,7 @@ export interface QueueSettingsOptions {
      * Whether a completed job keeps its data, so that a search finds it. Of larger data, it keeps the first
      * 16,384 characters. Default true.
      */
-    readonly data?: boolean
+    readonly data?: boolean | undefined
   }
 }
 

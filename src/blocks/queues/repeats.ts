@@ -46,14 +46,14 @@ export interface RepeatOption {
    * How to handle occurrences that are over a minute late, because no worker was running: `'skip'` them,
    * `'run-once'` for the newest, or `'run-all'`, oldest first. Default `'run-once'`.
    */
-  readonly missed?: MissedPolicy
+  readonly missed?: MissedPolicy | undefined
   /** The maximum number of missed occurrences that `'run-all'` catches up on, from 1 to 500. Default 100. */
-  readonly maxMissed?: number
+  readonly maxMissed?: number | undefined
   /**
    * The schedule is data rather than code, such as one that a user or a script has set up. No process then needs to
    * declare it, and none restores its earlier times. A `fence` implies it. Default false.
    */
-  readonly standalone?: boolean
+  readonly standalone?: boolean | undefined
 }
 
 /** A schedule created with `queue.repeat`. */

@@ -26,7 +26,7 @@ export interface WorkflowQuery extends CallOptions {
   /** Matches only workflows with this name. */
   readonly name?: string
   /** Matches only runs with this `runState`, or those that are `open`, `failing`, `aborted` or `unresolved`. */
-  readonly state?: WorkflowState | SearchState
+  readonly state?: WorkflowState | SearchState | undefined
   /** Matches only workflows that were started with this `key`. */
   readonly key?: string
   /** Matches only workflows that have all of these tags. */
