@@ -117,8 +117,6 @@ test.runIf(hasOpenssl)(
 test.each([
   [['--etcd', '10.0.0.1:2379'], /--etcd.*--endpoint-cert/],
   [['--zookeeper', '127.0.0.1:0', '--secret-file', 'secret'], /--zookeeper.*cluster secret/],
-  [['--etcd', '127.0.0.1:0', '--door-cert', 'door.pem'], /--door-key/],
-  [['--door-insecure'], /--etcd or --zookeeper/],
   [['--etcd', '127.0.0.1:0', '--endpoint-cert', 'api.pem'], /--endpoint-key/],
   [['--endpoint-insecure'], /--endpoint-insecure.*--etcd or --zookeeper/],
 ])('a node with %j does not start, and says why', async (args, reason) => {

@@ -144,6 +144,7 @@ describe('store admission', () => {
     for (const bounds of [
       { quotaBytes: 5 },
       { maxLeases: 0 },
+      { maxLeases: 1, leasesMax: 1 },
       { maxLeases: 1_000_001 },
       { maxKeysPerLease: 1.5 },
       { request: { valueBytesMax: 2 ** 30 } },

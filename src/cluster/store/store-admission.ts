@@ -1,5 +1,6 @@
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import type { Operation } from '../../core/contracts/store.ts'
 import type { StoreModel } from '../../core/model/store-model.ts'
 import { leaseBytes } from '../../core/model/store-size.ts'
@@ -220,6 +221,7 @@ function noSpace(message: string, details: Readonly<Record<string, number>>): Al
 
 /** With the defaults. Throws `invalid-argument`. */
 export function checkStoreBounds(given: Partial<StoreBounds>): StoreBounds {
+  assertKnownOptions(given, [...Object.keys(storeBounds), 'reserveShare'])
   const bounds = withDefaults(storeBounds, given)
   validateQuota(bounds.quotaBytes)
   validateBound('maxLeases', bounds.maxLeases, 1_000_000)

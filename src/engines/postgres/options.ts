@@ -1,5 +1,6 @@
 import { withoutCredentials } from '../../core/base/url-text.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { checkPollingOptions, type CheckedPollingOptions, type PollingOptions } from '../polling/options.ts'
 import type { PostgresConfig, PostgresPool } from './library.ts'
@@ -57,11 +58,25 @@ export interface CheckedOptions extends CheckedPollingOptions {
   readonly hasBudget: boolean
 }
 
+const optionNames = Object.keys({
+  url: true,
+  config: true,
+  pool: true,
+  schema: true,
+  migrate: true,
+  maxConnections: true,
+  prepare: true,
+  timeoutMs: true,
+  keepRevisions: true,
+  keepMs: true,
+} satisfies Record<keyof PostgresStoreOptions, true>)
+
 const connectionsMin = 3
 const defaultConnections = 4
 
 /** Throws `invalid-argument`. `isPooled`: a pooler is before the server, which takes no settings with a connection, and gives each statement another session. */
 export function checkOptions(options: PostgresStoreOptions, isPooled = false): CheckedOptions {
+  assertKnownOptions(options, optionNames)
   const given = [options.url, options.config, options.pool].filter((each) => each !== undefined)
   if (given.length !== 1)
     throw invalidArgument('options', Object.keys(options), "one of 'url', 'config' and 'pool'")
