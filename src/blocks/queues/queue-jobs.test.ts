@@ -124,10 +124,7 @@ describe('adding', () => {
         code: 'invalid-argument',
         details: { field },
       })
-      await expect(queue.add({ amount: Number.NaN })).rejects.toMatchObject({
-        code: 'invalid-argument',
-        details: { field: 'data' },
-      })
+      await expect(queue.add({ amount: Number.NaN })).rejects.toThrow('data cannot be written as JSON')
       expect(await keysUnder(app.store, '/althing/queues/')).toEqual([])
     })
   })
