@@ -208,17 +208,6 @@ export class Discovery extends Service implements ServiceDirectory {
     service: string,
     options: BalancerOptions & WatchServiceOptions = {},
   ): Promise<ServiceBalancer> {
-    checkOptionNames(options, [
-      'policy',
-      'zone',
-      'zoneShareMin',
-      'version',
-      'maxPicksPerInstance',
-      'maxFailures',
-      'loadFactor',
-      'staleAfter',
-      'signal',
-    ])
     assertBalancerOptions(options)
     const liveSet = this.watch(service, { signal: options.signal, staleAfter: options.staleAfter })
     try {

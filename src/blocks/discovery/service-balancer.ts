@@ -1,3 +1,4 @@
+import { checkOptionNames } from '../../core/contracts/call-options.ts'
 import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -281,6 +282,17 @@ export class ServiceBalancer {
 
 /** Throws `invalid-argument`. */
 export function assertBalancerOptions(options: BalancerOptions): void {
+  checkOptionNames(options, [
+    'policy',
+    'zone',
+    'zoneShareMin',
+    'version',
+    'maxPicksPerInstance',
+    'maxFailures',
+    'loadFactor',
+    'staleAfter',
+    'signal',
+  ])
   const { policy = 'random', zoneShareMin = 0, loadFactor = 2 } = options
   if (!Object.hasOwn(policies, policy)) {
     throw invalidArgument('policy', policy, `one of ${Object.keys(policies).join(', ')}`)

@@ -333,7 +333,8 @@ export class PlainRequest implements HedgeOwner {
   #refuseTooLarge(): void {
     const max = this.#context.bounds.maxRequestBodyBytes
     const error = refusal('too-large', `the request's body is over ${max} bytes`, {
-      maxRequestBodyBytes: max,
+      // Clients read this name in the reply.
+      requestBodyBytesMax: max,
     })
     this.#refuse(413, error, {})
   }

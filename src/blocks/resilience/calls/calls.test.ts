@@ -291,3 +291,10 @@ test('types follow from an OpenAPI document', () => {
   }
   expect(use).toBeTypeOf('function')
 })
+
+test('an unknown balancer option is refused before the first call', async () => {
+  await using althing = await open('memory:')
+  expect(() => althing.calls.to('shop', { balancer: { maxFailure: 3 } as object })).toThrow(
+    'maxFailure is not an option',
+  )
+})
