@@ -102,7 +102,7 @@ const actorCalls = table(hosted, [
   limit("bytes of an actor's input", { max: 16 * MiB }, tooLarge('input'), (notes, n) =>
     notes.call('a', 'take', json(n)),
   ),
-  limit("timeoutMs of an actor's call", { max: 60_000 }, invalid('timeoutMs'), (notes, n) =>
+  limit("timeout of an actor's call", { max: 60_000 }, invalid('timeout'), (notes, n) =>
     notes.call('a', 'take', '', { timeout: n }),
   ),
   limit(
