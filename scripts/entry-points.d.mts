@@ -3,4 +3,5 @@ export const entryPoints: readonly {
   readonly subpath: string
   readonly folder: string
 }[]
+export function typesTable(): Readonly<Record<string, unknown>>
 export function exportsTable(): Readonly<Record<string, unknown>>

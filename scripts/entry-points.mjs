@@ -59,6 +59,14 @@ export const entryPoints = [
   })),
 ]
 
+/** The `typesVersions` of package.json, for TypeScript's `node10` resolution, which ignores `exports`. */
+export function typesTable() {
+  const rows = entryPoints
+    .slice(1)
+    .map(({ subpath, folder }) => [subpath.slice(2), [`dist/${folder}/index.d.ts`]])
+  return { '*': Object.fromEntries(rows) }
+}
+
 /** The `exports` of package.json. */
 export function exportsTable() {
   const rows = entryPoints.map(({ subpath, folder }) => {

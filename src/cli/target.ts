@@ -5,6 +5,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { errorText } from '../core/base/error-text.ts'
 import { type Guarantee, guarantees, guaranteesIn } from '../core/block/guarantees.ts'
 import { invalidArgument, refusal } from '../core/contracts/errors.ts'
+import { refuseOlderSetting } from '../core/contracts/retired-setting.ts'
 import type { World } from '../core/contracts/world.ts'
 import type { Althing, OpenOptions } from '../blocks/althing.ts'
 import { tlsOf } from '../engines/open/client-security.ts'
@@ -162,6 +163,7 @@ export function withCluster<T>(
   progress: string,
   work: (world: World, url: string) => Promise<T>,
 ): Promise<T> {
+  refuseOlderSetting()
   const world = commandWorld()
   const ask = async (): Promise<T> => work(world, await targetUrl(world, options))
   return withSlowProgress(world.timers, progress, options.json !== true, ask)
@@ -193,6 +195,7 @@ async function withOpened<Opened extends { close(): Promise<void> }, T>(
   open: (url: string, world: World, found: StoreOptions) => Promise<Opened>,
   work: (opened: Opened, url: string) => Promise<T>,
 ): Promise<T> {
+  refuseOlderSetting()
   const world = commandWorld()
   const find = async (): Promise<{ opened: Opened; url: string }> => {
     const { url, ...found } = await findTarget(world, options)

@@ -120,7 +120,7 @@ await open('memory:', { compatibility: 'old' }).catch((error) => console.log(err
     ([, file, line]) =>
       readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8').split('\n')[Number(line) - 1],
   )
-  expect(lines.join('\n')).toMatch(/throw invalidArgument\(field, given.*\n.*chosenCompatibility\(/)
+  expect(lines.join('\n')).toMatch(/throw invalidArgument\(\n.*refuseOlderSetting\(/)
   expect(stack).not.toContain('chunks')
 })
 

@@ -1,4 +1,3 @@
-import { prefixRange } from '../base/bytes.ts'
 import { objectFromBytes, jsonBytes } from '../base/json-bytes.ts'
 import { sharedAbortController } from '../base/shared-abort.ts'
 import type { KeyValue, ReadOptions, Store } from '../contracts/store.ts'
@@ -97,8 +96,9 @@ export async function acceptedWeaknesses(
   store: Store,
   options: ReadOptions = {},
 ): Promise<readonly AcceptedWeakness[]> {
+  // The keys from `~` on are other reports, such as a mark for each lease.
   const { kvs } = await store.range(
-    { ...prefixRange(acceptedPrefix), limit: readMax, skipCount: true },
+    { key: acceptedPrefix, end: `${acceptedPrefix}~`, limit: readMax, skipCount: true },
     options,
   )
   return kvs.flatMap((kv) => decode(kv) ?? [])

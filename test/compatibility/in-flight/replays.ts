@@ -257,7 +257,7 @@ const roundsOf = ({ workflows }: Althing, hasTax: boolean) =>
     { ...kept, replace: true },
   )
 
-/** Up to 0.6, a guard that was false stayed false. Now it turns true in the first round that has not begun. */
+/** Up to 0.6, a guard that was false stayed false. A run from then keeps that answer. */
 export const guardInLoop: Scenario = {
   since: '0.2',
   until: '0.6',
@@ -272,7 +272,7 @@ export const guardInLoop: Scenario = {
   async resume(althing) {
     const runs = roundsOf(althing, true)
     for (const month of [2, 3]) await runs.signal('1', `month ${month}`)
-    assert.deepEqual(await runs.result('1'), [3])
+    assert.deepEqual(await runs.result('1'), [])
   },
 }
 
