@@ -78,7 +78,7 @@ async function recordNode(): Promise<void> {
   const again = await open(second.url, { ...options, ...clients })
   store(`${place}/node.json.gz`, packed)
   storeJson(`${place}/node.contents.json`, common(contents, await readAll(again)) as Contents)
-  storeJson(`${place}/node.answers.json`, common(answers, await answersOf(second, String(token))) as Contents)
+  storeJson(`${place}/node.answers.json`, common(answers, await answersOf(second, token)) as Contents)
   await again.close()
   await second.kill()
 }

@@ -258,11 +258,13 @@ describe.skipIf(postgresUnavailable() !== undefined)("PostgreSQL's schema", () =
     for (const url of [older, newer])
       await query(url, 'alter default privileges revoke execute on functions from public')
     await migrated(older, await importOf(release04, context, 'engines'))
-    expect(await rightsOf(await migrated(newer))).toEqual(expect.arrayContaining(await rightsOf(older)))
+    expect(await rightsOf(await migrated(newer))).toEqual(
+      expect.arrayContaining([...(await rightsOf(older))]),
+    )
 
     await query(older, 'revoke execute on all routines in schema althing from public')
     const revoked = await rightsOf(older)
-    expect(await rightsOf(await migrated(older))).toEqual(expect.arrayContaining(revoked))
+    expect(await rightsOf(await migrated(older))).toEqual(expect.arrayContaining([...revoked]))
     await query(
       older,
       'create role adder; grant usage on schema althing to adder; grant insert on all tables in schema althing to adder',

@@ -8,6 +8,7 @@ import { createDeferred } from '../../src/core/base/deferred.ts'
 import { openDumpSource } from '../../src/engines/postgres/dump-source.ts'
 import { open } from '../../src/index.ts'
 import { readText } from '../architecture/source-tree.ts'
+import { openAtLevel1 } from '../compatibility/format-level.test-support.ts'
 import { binaryFolder, PostgresServer, postgresUnavailable } from '../engines/servers/postgres-server.ts'
 import { poolOn } from './sql/library-cases.ts'
 
@@ -22,10 +23,10 @@ beforeAll(async () => {
 })
 afterAll(() => server?.stop())
 
-async function scene() {
+async function scene(connect = (url: string) => open(url, { timeout: '1m' })) {
   await server.query(`create database app${++databases}`)
   const url = Object.assign(new URL(server.url), { pathname: `/app${databases}` }).href
-  const [pool, althing] = [poolOn(url, 4), await open(url, { timeout: '1m' })]
+  const [pool, althing] = [poolOn(url, 4), await connect(url)]
   onTestFinished(() => althing.close().then(() => pool.end()))
   const { transactions } = althing
   return {
@@ -158,7 +159,7 @@ describe.skipIf(isAbsent)('our tables', () => {
   })
 
   test('erasing a stored workflow shuts out its unfinished step', async () => {
-    const { pool, althing, transactions, count } = await scene()
+    const { pool, althing, transactions, count } = await scene(openAtLevel1)
     const value = Buffer.from(readText('test/compatibility/testdata/sql-step.json'))
     await althing.raw.txn({ then: [{ op: 'put', key: '/althing/transactions/ended/pay/1', value }] })
     await transactions.open('pay').erase('1', { databases: [postgres(pool)] })

@@ -5,7 +5,7 @@ import { eventually, withBed } from '../../src/core/block/test-bed.test-support.
 import { effort } from '../levels/level.ts'
 
 const limit = 16 * 2 ** 20
-const patient = { timeoutMs: 60_000 }
+const patient = { timeout: 60_000 }
 
 /** Has so many bytes as JSON. Its characters of several bytes straddle the ends of parts. */
 const textOf = (bytes: number): string => '🦊é'.repeat(500_000) + 'x'.repeat(bytes - 3_000_002)

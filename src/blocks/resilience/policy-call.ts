@@ -243,7 +243,7 @@ export class PolicyCall {
   }
 
   #isGood(answer: unknown): boolean {
-    const isBad = this.#policy.isBadAnswer(answer) === true
+    const isBad = this.#policy.isBadAnswer(answer)
     if (isBad && this.#isCutShort(undefined)) return this.#abandon()
     if (isBad && this.#isConflict(answer)) this.#leave(undefined, false)
     else this.#leave(isBad ? 'failure' : 'success', isBad)

@@ -60,7 +60,7 @@ describe.skipIf(redisUnavailable() !== undefined)('on Redis', () => {
 
   test('a quick list of caches reuses only a long scan, and the gauge none', async () => {
     await using althing = await current.open(server.url, { timeout: '1m' })
-    const cache = althing.caches.open('n', { ttl: '10m' })
+    const cache = althing.caches.open('n', { ttl: '10m', waitTimeout: '1m' })
     const overview = new CacheOverview(althing.raw, althing.world)
     let stored = 0
     const entriesAfter = async (length: number, quick: boolean) => {

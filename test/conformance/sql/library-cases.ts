@@ -133,8 +133,8 @@ export function testJoining<T extends SqlTransaction>(server: () => PostgresServ
     await queue.drained()
     await s.pool.query(`grant usage on schema althing to ${s.name};
       grant select, insert, update on all tables in schema althing to ${s.name};
-      grant insert on althing_outbox to ${s.name}; grant usage on althing_outbox_seq_seq to ${s.name};
-      grant select, insert, delete on althing_inbox to ${s.name}`)
+      grant insert on althing.althing_outbox to ${s.name}; grant usage on althing.althing_outbox_seq_seq to ${s.name};
+      grant select, insert, delete on althing.althing_inbox to ${s.name}`)
     const order = async (transaction: T, data: string) => {
       await s.become(transaction)
       const handle = async (same: T) => {
@@ -158,7 +158,7 @@ export function testJoining<T extends SqlTransaction>(server: () => PostgresServ
       seen.push(job.data)
     })
     await expect.poll(() => seen).toEqual([awkward, awkward])
-    await expect.poll(() => server().query('table althing_outbox')).toEqual([])
+    await expect.poll(() => server().query('table althing.althing_outbox')).toEqual([])
     expect(await s.balance()).toBe(2)
   })
 }

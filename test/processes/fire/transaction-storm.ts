@@ -139,7 +139,7 @@ export async function transactionStorm(count: number, stride = 1): Promise<Trans
     await Promise.all([load.run(althing), strike()])
     await eventually(
       'the outbox is empty',
-      async () => (await server.query('select 1 from althing_outbox')).length === 0,
+      async () => (await server.query('select 1 from althing.althing_outbox')).length === 0,
     )
     await bank.stop()
     return {

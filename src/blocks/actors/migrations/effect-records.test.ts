@@ -17,7 +17,7 @@ test('owned work that 0.7 left in the outbox reaches its queue', () =>
     await app.store.txn({ then: [putJson('/althing/actors/counters/outbox/0/1.1.host', effect)] })
     const mail = new QueueService(app).open<string>('mail')
     const handled: string[] = []
-    await mail.process(({ data }) => void handled.push(data))
+    mail.process(({ data }) => void handled.push(data))
     await openCounters(app, { partitions: 1, targets: [mail] }).host()
     await eventually(app.world, () => expect(handled).toEqual(['hi']))
   }))
