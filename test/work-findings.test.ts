@@ -95,6 +95,7 @@ test('stuck work is shown until it is resolved, and dead letters are replayed in
     const chats = actors.open('chats', {
       state: { n: 0 },
       partitions: 2,
+      attempts: 1,
       methods: { say: (_, n: number) => handle(n) },
     })
     await chats.host()

@@ -6,7 +6,7 @@ const acceptedValue = '0.7'
 /** An option of `open` and of the test kits. */
 export interface RetiredSetting {
   /** Has no effect, so you can remove it. Any other value is refused: see docs/operations/upgrades.md. */
-  readonly compatibility?: typeof acceptedValue | undefined
+  readonly compatibility?: '0.7' | undefined
 }
 
 /** Checks the option, or else `ALTHING_COMPATIBILITY`. Throws `invalid-argument`. */
