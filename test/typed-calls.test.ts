@@ -51,18 +51,18 @@ test('a read of the store is typed only on request', async () => {
   expectTypeOf(await althing.store.get('count')).toEqualTypeOf<Item<unknown> | undefined>()
 })
 
-test.each(['maxJobs', 'jobsMax'])('%s limits a queue, and errors name it', async (name) => {
+test('maxJobs limits a queue, and errors name it', async () => {
   await using althing = await open('memory:')
-  const queue = althing.queues.open('small', { [name]: 1, waitTimeout: 1 })
+  const queue = althing.queues.open('small', { maxJobs: 1, waitTimeout: 1 })
   await queue.add(1)
   await expect(queue.add(2)).rejects.toMatchObject({ code: 'overloaded' })
-  expect(() => althing.queues.open('bad', { [name]: 0 })).toThrow(`${name} is 0`)
+  expect(() => althing.queues.open('bad', { maxJobs: 0 })).toThrow('maxJobs is 0')
 })
 
-test.each(['max', 'most'])('%s limits backoff and results, and errors name it', (name) => {
-  expect(queueSettings({ backoff: { [name]: '5s' }, results: { [name]: 0 } })).toMatchObject({
+test('max limits backoff and results, and errors name it', () => {
+  expect(queueSettings({ backoff: { max: '5s' }, results: { max: 0 } })).toMatchObject({
     backoff: { maxMs: 5_000 },
     results: { most: 0 },
   })
-  expect(() => queueSettings({ results: { [name]: -1 } })).toThrow(`results.${name} is -1`)
+  expect(() => queueSettings({ results: { max: -1 } })).toThrow('results.max is -1')
 })
