@@ -14,7 +14,7 @@ import type {
   Store,
 } from '../../core/contracts/store.ts'
 import { inChunks } from '../../core/messages/in-chunks.ts'
-import { isLeftToWorker } from './adapters/open-jobs.ts'
+import { isLeftToWorker } from './left-to-worker.ts'
 import { type Addition, additionOf } from './job-addition.ts'
 import { hasEnded, isReplaceable } from './job-end.ts'
 import { headerOf, type JobHeader } from './job-record.ts'

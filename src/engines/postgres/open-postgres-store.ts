@@ -111,8 +111,7 @@ async function openOn(
     if (!capabilities.linearizable)
       world.logger.log('warn', asynchronousStandby.message, { advice: asynchronousStandby.advice })
     const calls = new Calls(world, connection, timeoutMs)
-    const sharesPoll = isPooled && functions.sharesSyncs === true
-    const poll = sharesPoll ? new SharedPoll(calls, place.schema) : undefined
+    const poll = isPooled && functions.sharesSyncs === true ? new SharedPoll(calls, place.schema) : undefined
     const commands = new PostgresCommands(calls, place, connection.timeline, { ...functions, poll })
     if (world.isServerless !== true) await sweepFirst(calls, commands)
     const renewal = await postgresRenewal(world, checked, closing.signal)

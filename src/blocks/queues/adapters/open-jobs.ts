@@ -5,6 +5,7 @@ import type { SqlJobStore, SqlJobs } from '../../../core/contracts/sql-jobs.ts'
 import { type CallOptions, limitsOf, type Store } from '../../../core/contracts/store.ts'
 import { pause, untilAborted } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
+import { isLeftToWorker } from '../left-to-worker.ts'
 import { prefixOf } from '../model/layout.ts'
 import { atomicJobsIn, StoreJobs } from './store/store-jobs.ts'
 import { noteDueJobs } from './due-jobs.ts'
@@ -18,11 +19,6 @@ type Migration = (jobs: MigratingJobs, queue: string, call?: CallOptions) => Pro
 export interface MigratingJobs extends SqlJobStore {
   /** Runs the migration now. The first call on each queue does so by itself. */
   migrate(queue: string, call?: CallOptions): Promise<void>
-}
-
-/** A migration that fails in this way is left to a worker. */
-export function isLeftToWorker(error: unknown): boolean {
-  return isAlthingError(error, 'permission-denied') || isAlthingError(error, 'no-space')
 }
 
 /** The engine's own queues where it has them, and otherwise the model on the store's keys. The first call opens them. */

@@ -10,7 +10,7 @@ import {
   noMarks,
   withMarks,
 } from '../../../../engines/postgres/sql/without-marks.ts'
-import { undoStoreEdit } from '../../migrations/postgres-store-edit.ts'
+import { undoStoreEdit } from './migrations/store-edit.ts'
 import { appending } from './sql/appending.ts'
 import { deleting } from './sql/deleting.ts'
 import { events } from './sql/events.ts'

@@ -1,5 +1,5 @@
-import { hasFunction } from '../../../engines/postgres/sql/catalog.ts'
-import { viewFunctions } from '../../../engines/postgres/sql/flush-marks.ts'
+import { hasFunction } from '../../../../../engines/postgres/sql/catalog.ts'
+import { viewFunctions } from '../../../../../engines/postgres/sql/flush-marks.ts'
 
 /** When release 0.4 created the tables of topics, it edited a function of the store. This SQL restores that function. */
 export const undoStoreEdit = (schema: string): string =>
