@@ -24,7 +24,7 @@ describe.for([
       const workersOf = new Map<string, Set<Side>>()
       const serve = async (side: Side) =>
         (await start(side)).althing.workflows.open('order', async (workflow) => {
-          for (let round = 0; round < 8; round++) {
+          for (let round = 0; round < 16; round++) {
             await workflow.step('work', ({ key }) => {
               workersOf.set(workflow.id, (workersOf.get(workflow.id) ?? new Set<Side>()).add(side))
               ran.push(key)
@@ -46,9 +46,11 @@ describe.for([
         }
         await flow.close()
         flow = next
+        // Each open run takes a step while only this side serves.
+        await sleep(world, 2_000)
       }
       expect(await Promise.all(ids.map((id) => flow.result(id)))).toEqual(ids)
-      expect([ran.length, new Set(ran).size]).toEqual([96, 96])
+      expect([ran.length, new Set(ran).size]).toEqual([192, 192])
       expect(ids.slice(0, 8).map((id) => workersOf.get(id)?.size)).toEqual(Array(8).fill(2))
     }))
 
