@@ -40,7 +40,7 @@ function holder(bed: TestBed, name: string, options: { maxStall?: string; ttl: s
     lostAtMs?: number
   } = {}
   const process = bed.spawn('holder', async ({ store, world }) => {
-    const keeper = new LeaseKeeper(store, world, options)
+    const keeper = new LeaseKeeper(store, world, { maxStall: options.maxStall })
     const lock = await new LockService({ store, world, keeper }).acquire(name, { ttl: options.ttl })
     seen.lock = lock
     void aborted(lock.lost).then((reason) => {
