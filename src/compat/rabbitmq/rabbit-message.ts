@@ -44,7 +44,6 @@ export function fromRabbit(
   { content, properties, fields }: RabbitMessage,
   nowMs: number,
   newId: () => string,
-  parse = parseSharedJson,
 ): BridgedMessage {
   const { messageId, type, appId, correlationId, priority, expiration } = properties
   const { traceparent, dataversion, ...others } = properties.headers ?? {}
@@ -52,7 +51,7 @@ export function fromRabbit(
   const version = typeof dataversion === 'number' && dataversion >= 1 ? Math.floor(dataversion) : undefined
   for (const [property, name] of keptNames)
     if (properties[property] !== undefined) headers[name] = properties[property]
-  const { data, contentType } = dataIn(content, properties, parse)
+  const { data, contentType } = dataIn(content, properties)
   return {
     id: messageId === undefined || messageId === '' ? newId() : messageId,
     header: {
@@ -115,7 +114,6 @@ function kindOf({ contentType, contentEncoding }: RabbitProperties): Kind {
 function dataIn(
   content: Buffer,
   properties: RabbitProperties,
-  parse: (text: string) => unknown,
 ): { readonly data: unknown; readonly contentType: string | undefined } {
   const { contentType } = properties
   const kind = kindOf(properties)
@@ -129,7 +127,7 @@ function dataIn(
   }
   if (kind === 'text') return { data: text, contentType }
   try {
-    return { data: parse(text), contentType }
+    return { data: parseSharedJson(text), contentType }
   } catch {
     return { data: text, contentType: 'text/plain' }
   }

@@ -1,5 +1,4 @@
 import type { ConsumeMessage, Options } from 'amqplib'
-import { parseSharedJson } from '../../core/contracts/values.ts'
 import { anySignal, withAnySignal } from '../../core/base/any-signal.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
@@ -176,7 +175,7 @@ class RabbitEnd implements BridgeEnd {
 
   #bridged(message: ConsumeMessage): BridgedMessage {
     try {
-      return fromRabbit(message, this.#world.clock.wallMs(), () => randomId(this.#world), parseSharedJson)
+      return fromRabbit(message, this.#world.clock.wallMs(), () => randomId(this.#world))
     } catch (cause) {
       throw invalidArgument('headers', errorText(cause), 'serializable as JSON')
     }

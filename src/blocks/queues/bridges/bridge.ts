@@ -37,9 +37,8 @@ export class Bridge {
   constructor(world: World, from: BridgeEnd, to: BridgeEnd, concurrency: number) {
     this.#world = world
     this.#ends = [from, to]
-    const context = detached
-    this.#running = context(() =>
-      from.receive((message, lost) => context(() => this.#move(to, message, lost)), {
+    this.#running = detached(() =>
+      from.receive((message, lost) => detached(() => this.#move(to, message, lost)), {
         concurrency,
         signal: this.#closing.signal,
       }),

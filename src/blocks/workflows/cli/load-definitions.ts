@@ -6,6 +6,7 @@ import { pathToFileURL } from 'node:url'
 import { errorText } from '../../../core/base/error-text.ts'
 import { version } from '../../../core/base/version.ts'
 import { type DryReplay, type DryStart, dryStartKey } from '../../../core/block/dry-start.ts'
+import { isTooOld } from '../../../core/block/older-processes.ts'
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
@@ -74,16 +75,9 @@ function assertDryStarts(file: string): void {
   } catch {
     return
   }
-  if (isOutdated(used))
+  if (isTooOld(used))
     throw refusal(
       'incompatible-peer',
       `the application has Althing ${used}, which is too old for the check of Althing ${version}; upgrade the application`,
     )
-}
-
-/** True if it is older than the minor version before ours. */
-function isOutdated(used: string): boolean {
-  const [major = 0, minor = 0] = used.split('.').map(Number)
-  const [ownMajor = 0, ownMinor = 0] = version.split('.').map(Number)
-  return major === ownMajor ? minor < ownMinor - 1 : major < ownMajor
 }
