@@ -1,3 +1,4 @@
+// A limit that the user did not set stops nothing. Work that takes long is named here, and its result is kept.
 import { detached } from '../base/async-context.ts'
 import { forUpkeep } from '../contracts/beat.ts'
 import { isAlthingError } from '../contracts/errors.ts'
@@ -22,7 +23,7 @@ export interface StuckWork {
   readonly forMs?: number
 }
 
-interface Reporter {
+export interface Reporter {
   readonly store: Store
   readonly world: World
   readonly program?: string
@@ -32,6 +33,9 @@ interface Reporter {
 export const stuckAfterMs = 300_000
 const renewMs = 15_000
 const call = { timeoutMs: 2_000 }
+/** An outage of a service makes all work slow at once, and a few names are enough to find it. */
+const maxNamed = 5
+const namedCounts = new WeakMap<Store, number>()
 
 /** A name that a shell would change, or a command take for a flag, is left to fill in. */
 export function shellWord(name: string): string {
@@ -54,6 +58,40 @@ export function logStuck({ logger }: World, work: Pick<StuckWork, 'message'> & P
 export function reportStuck(reporter: Reporter, work: StuckWork, signal: AbortSignal): void {
   logStuck(reporter.world, work)
   void detached(() => untraced(() => publish(reporter, work, signal)))
+}
+
+/**
+ * Reports slow work until the returned function is called. Returns `undefined` while the client names enough other
+ * work, so ask again later. It suits a block that samples its running work, and so needs no timer for each item.
+ */
+export function nameSlowWork(reporter: Reporter, work: StuckWork): (() => void) | undefined {
+  const { store } = reporter
+  const count = (change: number): void => void namedCounts.set(store, (namedCounts.get(store) ?? 0) + change)
+  if ((namedCounts.get(store) ?? 0) >= maxNamed) return undefined
+  const report = new AbortController()
+  count(1)
+  report.signal.addEventListener('abort', () => count(-1))
+  reportStuck(reporter, work, report.signal)
+  return () => report.abort()
+}
+
+/**
+ * Takes the place of a default timeout: names the work once it has run for {@link stuckAfterMs}, and lets it go on.
+ * Call the returned function when the work ends. After a sign of life, call it and start again.
+ */
+export function nameWhenSlow(reporter: Reporter, describe: () => StuckWork): () => void {
+  const { clock, timers } = reporter.world
+  const sinceMs = clock.monotonicMs()
+  let unname: (() => void) | undefined
+  const look = (): void => {
+    unname = nameSlowWork(reporter, { ...describe(), forMs: clock.monotonicMs() - sinceMs })
+    if (unname === undefined) timer = timers.after(stuckAfterMs, look)
+  }
+  let timer = timers.after(stuckAfterMs, look)
+  return () => {
+    timer.cancel()
+    unname?.()
+  }
 }
 
 async function publish({ store, world, program = '' }: Reporter, work: StuckWork, signal: AbortSignal) {
