@@ -8,7 +8,12 @@ export interface StandardSchema<Output = unknown> {
     readonly vendor: string
     readonly validate: (value: unknown) => SchemaResult<Output> | Promise<SchemaResult<Output>>
     readonly types?: { readonly input: unknown; readonly output: Output } | undefined
-    readonly jsonSchema?: { readonly input: (options: JsonSchemaOptions) => unknown } | undefined
+    readonly jsonSchema?:
+      | {
+          readonly input: (options: JsonSchemaOptions) => unknown
+          readonly output?: (options: JsonSchemaOptions) => unknown
+        }
+      | undefined
   }
 }
 

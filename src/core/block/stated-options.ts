@@ -1,0 +1,80 @@
+// Options that several processes state for one shared thing. An omitted option says nothing, and a stated one holds for all.
+import { type AlthingError, refusal } from '../contracts/errors.ts'
+import type { StuckWork } from './stuck-work.ts'
+
+/** The options that one process has set, without defaults. Values are JSON, in one spelling: milliseconds, not `'1m'`. */
+export interface Statement<Options> {
+  readonly program: string
+  readonly options: Partial<Options>
+}
+
+/** For each option that has a safer side: which of two values holds while they disagree. Otherwise the newer does. */
+export type SaferValues<Options> = {
+  readonly [Name in keyof Options]?: (
+    older: NonNullable<Options[Name]>,
+    newer: NonNullable<Options[Name]>,
+  ) => Options[Name]
+}
+
+export interface OptionConflict {
+  readonly option: string
+  /** Such as `attempts is 1 in web-7, and 5 in worker-2`. */
+  readonly text: string
+}
+
+export interface MergedOptions<Options> {
+  /** Lacks the options that nobody states. Apply the defaults afterwards. */
+  readonly options: Partial<Options>
+  readonly conflicts: readonly OptionConflict[]
+}
+
+/** Running processes disagree during a rolling deploy. After this long, it is a conflict to report. */
+export const conflictAfterMs = 20_000
+const maxNamed = 3
+
+/** Merges statements, given oldest first. */
+export function mergeStated<Options extends object>(
+  statements: readonly Statement<Options>[],
+  safer: SaferValues<Options> = {},
+): MergedOptions<Options> {
+  const options: Partial<Options> = {}
+  const programsByValue = new Map<string, Map<string, string>>()
+  for (const { program, options: stated } of statements)
+    for (const name of Object.keys(stated) as (keyof Options & string)[]) {
+      const [older, newer] = [options[name], stated[name]]
+      if (newer === undefined) continue
+      const choose = older === undefined || older === null || newer === null ? undefined : safer[name]
+      options[name] = choose === undefined ? newer : choose(older as never, newer as never)
+      const programs = programsByValue.get(name) ?? new Map<string, string>()
+      programsByValue.set(name, programs.set(JSON.stringify(newer), program || 'a process'))
+    }
+  const conflicts = [...programsByValue].flatMap(([option, programs]) => {
+    const sides = [...programs].slice(-maxNamed).map(([value, program]) => `${value} in ${program}`)
+    return sides.length < 2 ? [] : { option, text: `${option} is ${sides.join(', and ')}` }
+  })
+  return { options, conflicts }
+}
+
+/** For running processes, none of which may be refused. `title` is such as `the queue 'mails'`. Pass it to `reportStuck`. */
+export function conflictFinding(
+  title: string,
+  conflicts: readonly OptionConflict[],
+  command: string,
+): StuckWork {
+  return {
+    subject: `${title} (conflict)`,
+    message: `running processes give ${title} conflicting options: ${textOf(conflicts)}`,
+    advice: 'finish the deploy, and the remaining value applies; otherwise set the option in one place',
+    command,
+  }
+}
+
+/** For an option that no deploy can change, such as one that stored data depend on. */
+export function conflictError(title: string, conflicts: readonly OptionConflict[]): AlthingError {
+  const message = `${title} has conflicting options: ${textOf(conflicts)}. Give the same value, or omit the option`
+  return refusal('conflict', message, { field: conflicts[0]?.option })
+}
+
+function textOf(conflicts: readonly OptionConflict[]): string {
+  return conflicts.map(({ text }) => text).join('; ')
+}
