@@ -1,5 +1,6 @@
+import { get } from 'node:http'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
-import { open } from 'althing'
+import { open, trace } from 'althing'
 import type { TraceContext } from '../core/contracts/trace-context.ts'
 import { currentTrace } from '../core/contracts/tracing.ts'
 import type { Althing } from '../blocks/althing.ts'
@@ -41,6 +42,15 @@ describe.each(Object.entries(frameworks))('%s', (framework, start) => {
     servers.push(server)
     return server.url
   }
+
+  test('a secret in a path is in no span, neither of the client nor of the server', async () => {
+    const url = `${await started({})}/hooks/qPzLmWxKbTrVnYcHdJfGsAeU`
+    await trace('notify', async () => (await fetch(url)).text())
+    await trace('notify', () => new Promise((ended) => get(url, (reply) => reply.resume().on('end', ended))))
+    const paths = () => kept.flatMap(({ attributes }) => attributes['url.path'] ?? [])
+    await vi.waitFor(() => expect(paths()).toEqual(Array(4).fill('/hooks/***')), { timeout: 20_000 })
+    expect(JSON.stringify(kept)).not.toContain('qPzLm')
+  })
 
   test('a request is a span, above the calls that its handler makes; who is asked hears of the trace', async () => {
     let heard: TraceContext | undefined

@@ -1,5 +1,6 @@
 import { isError } from '../core/base/any-realm.ts'
 import { errorText } from '../core/base/error-text.ts'
+import { loggedValue } from '../core/base/masking.ts'
 import { invalidArgument } from '../core/contracts/errors.ts'
 import { warnOnce } from '../core/contracts/known-options.ts'
 import { thrownIn } from '../core/contracts/log-user-error.ts'
@@ -10,14 +11,14 @@ type Write = (first: unknown, second: unknown) => unknown
 /** pino, winston, `console`, NestJS's `Logger`, or an object with `log(level, message, fields)`. */
 export type ApplicationLogger = Logger | Record<'warn' | 'error', (message: string, fields: never) => unknown>
 
-/** Passes all lines but `debug` on, with the `Error` behind a line as `err`. Throws `invalid-argument`. */
+/** Passes all lines but `debug` on, masked, with the `Error` behind a line as `err`. Throws `invalid-argument`. */
 export function applicationLogger(given: ApplicationLogger): Logger & { readonly given: ApplicationLogger } {
   const write = writerOf(Object(given) as object)
   const failed = (error: unknown): void =>
     warnOnce(
       'ALTHING_LOGGER',
       '',
-      `the logger passed to open() threw, so a line was lost: ${errorText(error)}`,
+      `the logger passed to open() threw, so a line was lost: ${loggedValue(errorText(error))}`,
     )
   return {
     given,
@@ -26,7 +27,7 @@ export function applicationLogger(given: ApplicationLogger): Logger & { readonly
       try {
         const failure = thrownIn.get(fields)
         const all = failure ? { ...fields, err: errorOf(failure.thrown, fields) } : fields
-        Promise.resolve(write(failure?.isFinal ? 'error' : level, message, all)).catch(failed)
+        Promise.resolve(write(level, loggedValue(message), loggedValue(all))).catch(failed)
       } catch (error) {
         failed(error)
       }

@@ -3,6 +3,7 @@ import { createRequire } from 'node:module'
 import { inspect } from 'node:util'
 import type pino from 'pino'
 import { isError } from '../core/base/any-realm.ts'
+import { loggedValue } from '../core/base/masking.ts'
 import { visibleJson } from '../core/base/visible-text.ts'
 import { currentTrace } from '../core/contracts/tracing.ts'
 import type { Logger, LogLevel } from '../core/contracts/world.ts'
@@ -10,8 +11,8 @@ import type { Logger, LogLevel } from '../core/contracts/world.ts'
 const ranks: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 }
 
 /**
- * Writes JSON lines to stderr, with terminal control characters escaped. Writes are synchronous, so that a
- * crash loses no lines.
+ * Writes JSON lines to stderr, with credentials masked, long texts shortened and terminal control characters
+ * escaped. Writes are synchronous, so that a crash loses no lines.
  */
 export class NodeLogger implements Logger {
   readonly #level: LogLevel
@@ -24,7 +25,10 @@ export class NodeLogger implements Logger {
 
   /** Writes one JSON line, unless `level` is below the logger's level. */
   log(level: LogLevel, message: string, fields: Readonly<Record<string, unknown>> = {}): void {
-    if (ranks[level] < ranks[this.#level]) return
+    if (ranks[level] >= ranks[this.#level]) this.#write(level, loggedValue(message), loggedValue(fields))
+  }
+
+  #write(level: LogLevel, message: string, fields: Readonly<Record<string, unknown>>): void {
     try {
       this.#pino ??= startPino(this.#level)
     } catch {

@@ -3,6 +3,8 @@ import { Logger as NestLogger } from '@nestjs/common'
 import pino from 'pino'
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { type Althing, open, type OpenOptions } from '../../src/index.ts'
+import type { Logger } from '../../src/core/contracts/world.ts'
+import { createNodeWorld } from '../../src/world/node-world.ts'
 import { waitFor } from '../levels/wait-for.ts'
 import { callbacks } from './callbacks.ts'
 
@@ -140,6 +142,31 @@ test.each([
     expect.stringContaining('a job failed'),
     expect.objectContaining({ err: bug }),
   )
+})
+
+test.each(Object.entries(callbacks).filter(([, { isRethrown }]) => !isRethrown))(
+  'the logger gets a huge error of %s shortened, and without the secret of its URL',
+  async (_, callback) => {
+    const lines: string[] = []
+    const althing = await openWith(pino({}, { write: (line) => void lines.push(line) }))
+    bug = new RangeError(`POST https://chat.test/qPzLmWxKbTrVnYcHdJfGsAeU: ${'-'.repeat(500_000)}`)
+    const trigger = await callback.start(althing, 'orders', run)
+    await Promise.resolve(trigger('ines')).catch(() => {})
+    await waitFor(() => expect(lines.join()).toContain('POST https://chat.test/***: ---'))
+    expect(lines.filter((line) => line.length > 100_000 || line.includes('qPzLm')).length).toBe(0)
+  },
+)
+
+test("the world's own logger gets a final failure as an error, masked and shortened", async () => {
+  const lines: { level: string; error: unknown }[] = []
+  const log: Logger['log'] = (level, _, { error } = {}) => void (error && lines.push({ level, error }))
+  await using althing = await open('memory:', {
+    world: createNodeWorld({ dataFolder: '.', logger: { log } }),
+  })
+  bug = new RangeError(`no order at redis://:sesame@db ${'-'.repeat(500_000)}`)
+  await failJob(althing)
+  const error: unknown = expect.stringMatching(/^no order at redis:\/\/\*\*\*@db .{1000,4000}$/)
+  await waitFor(() => expect(lines).toEqual(['warn', 'error'].map((level) => ({ level, error }))))
 })
 
 test('a logger that throws stops no work', async () => {

@@ -91,6 +91,7 @@ describe('the audit log', () => {
       grant: { key: 'orders/', end: 'orders0', rights: ['read'] },
       password: 'hunter22',
       nested: { clientSecret: 'x', token: 'alt_1_2', nodeKey: 'y' },
+      url: 'redis://:hunter22@db',
       bytes: new Uint8Array(3),
       long: 'z'.repeat(1_000),
     }

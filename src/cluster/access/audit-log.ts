@@ -1,4 +1,5 @@
 import { errorText } from '../../core/base/error-text.ts'
+import { maskedText } from '../../core/base/masking.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import type { DiskFile, World } from '../../core/contracts/world.ts'
 
@@ -237,7 +238,7 @@ const textMax = 256
 
 /** An argument as the audit log may show it: without what could be a secret, and not long. */
 export function withoutSecrets(value: unknown, depth = 0): unknown {
-  if (typeof value === 'string') return shortened(value)
+  if (typeof value === 'string') return shortened(maskedText(value))
   if (value instanceof Uint8Array) return `${value.byteLength} bytes`
   if (typeof value !== 'object' || value === null) return value
   if (depth >= 4) return '...'

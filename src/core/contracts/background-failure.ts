@@ -1,5 +1,4 @@
-import { thrownIn } from './log-user-error.ts'
-import { failureText } from '../base/failure-text.ts'
+import { loggedFailure, thrownIn } from './log-user-error.ts'
 import { type ErrorCode, isAlthingError } from './errors.ts'
 import { pause } from './waiting.ts'
 import type { Logger, World } from './world.ts'
@@ -96,7 +95,7 @@ export function reportFailure(
       ? !isOutage || nowMs - streak.firstMs >= graceMs
       : !isPermanent(error) && nowMs - streak.warnedMs >= reminderMs)
   if (isDue) streak.warnedMs = nowMs
-  const fields = { ...subject, code, error: failureText(error) }
+  const fields = { ...subject, code, error: loggedFailure(error) }
   thrownIn.set(fields, { thrown: error })
   logger.log(isDue ? 'warn' : 'debug', message, fields)
   noteFailure(logger, message, error, subject)

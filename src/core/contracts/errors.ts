@@ -1,4 +1,5 @@
 import { errorText } from '../base/error-text.ts'
+import { maskedText } from '../base/masking.ts'
 /** Every error code, and whether a retry may succeed. The error reference is generated from these comments. */
 export const errorCodes = {
   /**
@@ -272,10 +273,14 @@ export function ifError<const Value = undefined>(
 export function invalidArgument(field: string, given: unknown, allowed: string): AlthingError {
   // A field may be named after what was given.
   const name = cut(field)
-  return new AlthingError('invalid-argument', `${name} is ${cut(show(given))}, but must be ${allowed}`, {
-    outcome: 'none',
-    details: { field: name },
-  })
+  return new AlthingError(
+    'invalid-argument',
+    `${name} is ${cut(maskedText(show(given).slice(0, 4_096)))}, but must be ${allowed}`,
+    {
+      outcome: 'none',
+      details: { field: name },
+    },
+  )
 }
 
 function cut(text: string): string {

@@ -1,16 +1,17 @@
 import { detached } from '../base/async-context.ts'
 import { failureText } from '../base/failure-text.ts'
+import { loggedText } from '../base/masking.ts'
 import type { LogLevel, World } from './world.ts'
 import { inTraceOfFailure } from './tracing.ts'
 
 const maxCauses = 3
-const maxStackLength = 8_000
+const maxTextChars = 4_000
 
-/** `final` is an error to the application's logger. To others it stays the warning that earlier releases wrote. */
+/** `final`: the work is not retried. It is logged as an error. */
 export type FailureLevel = LogLevel | 'final'
 
 /** What was thrown, by the fields of its log line. Only the application's logger gets it. */
-export const thrownIn = new WeakMap<object, { readonly thrown: unknown; readonly isFinal?: boolean }>()
+export const thrownIn = new WeakMap<object, { readonly thrown: unknown }>()
 
 /**
  * Logs what a user's function threw, as the fields `error` and `stack`. `subject` names what the function was working
@@ -25,9 +26,14 @@ export function logUserError(
 ): void {
   // Stacks hold paths, and a seed must print the same report in every folder.
   const stack = world.isSimulated === true ? '' : stacksOf(thrown).join('\ncaused by: ')
-  const fields = { ...subject, error: failureText(thrown), ...(stack !== '' && { stack }) }
-  thrownIn.set(fields, { thrown, isFinal: level === 'final' })
-  inTraceOfFailure(thrown, () => world.logger.log(level === 'final' ? 'warn' : level, message, fields))
+  const fields = { ...subject, error: loggedFailure(thrown), ...(stack !== '' && { stack }) }
+  thrownIn.set(fields, { thrown })
+  inTraceOfFailure(thrown, () => world.logger.log(level === 'final' ? 'error' : level, message, fields))
+}
+
+/** The message and causes of a failure, masked and short enough for a log line. */
+export function loggedFailure(thrown: unknown): string {
+  return loggedText(failureText(thrown), maxTextChars)
 }
 
 /** Calls a user's listener in no caller's context. `failed` gets what it throws or rejects with. */
@@ -49,5 +55,5 @@ export function isAbortOf(signal: AbortSignal, thrown: unknown): boolean {
 function stacksOf(thrown: unknown, depth = 0): string[] {
   const { stack, cause } = Object(thrown) as Partial<Error>
   if (typeof stack !== 'string' || depth > maxCauses) return []
-  return [stack.slice(0, maxStackLength), ...stacksOf(cause, depth + 1)]
+  return [loggedText(stack, maxTextChars), ...stacksOf(cause, depth + 1)]
 }

@@ -1,12 +1,14 @@
 import { inspect } from 'node:util'
 import { isError } from '../base/any-realm.ts'
 import { failureText } from '../base/failure-text.ts'
+import { maskedByName, maskedText } from '../base/masking.ts'
 import type { AttributeValue } from '../contracts/tracing.ts'
 
 const textMax = 4_096
 
+/** Masked, and short enough to export. */
 export function bounded(text: string): string {
-  return text.slice(0, textMax)
+  return maskedText(text.slice(0, textMax))
 }
 
 /** What is no text, number or truth value becomes text. */
@@ -14,13 +16,13 @@ export function plainFields(fields: Readonly<Record<string, unknown>>): Record<s
   return Object.fromEntries(
     Object.entries(fields)
       .filter(([, value]) => value !== undefined && value !== null)
-      .map(([name, value]) => [name, plainValue(value)]),
+      .map(([name, value]) => [name, plainValue(name, value)]),
   )
 }
 
-function plainValue(value: unknown): AttributeValue {
+export function plainValue(name: string, value: unknown): AttributeValue {
   if (typeof value === 'boolean' || (typeof value === 'number' && Number.isFinite(value))) return value
-  return bounded(textOf(value))
+  return maskedByName(name, bounded(textOf(value)))
 }
 
 export function textOf(value: unknown): string {

@@ -1,5 +1,5 @@
 import type { z } from 'zod'
-import { withoutCredentials } from '../../../core/base/url-text.ts'
+import { maskedText } from '../../../core/base/masking.ts'
 import type { Fields, Operation, Sent } from '../../../core/block/operation.ts'
 import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { backEndOf } from '../adapters/otlp-receiver.ts'
@@ -18,7 +18,7 @@ export function orAtConsole<Input extends Fields, Answer extends z.ZodType>(
     const url = new URL(`${to.url.replace(/\/+$/, '')}/api/v1${route}`)
     for (const [name, value] of Object.entries(input))
       if (value !== undefined && !path.includes(`{${name}}`)) url.searchParams.set(name, String(value))
-    const subject = `the console at ${withoutCredentials(to.url)} (ALTHING_OTLP)`
+    const subject = `the console at ${maskedText(to.url)} (ALTHING_OTLP)`
     const { request } = await import('undici')
     const options = { headers: { ...to.headers }, headersTimeout: timeoutMs, bodyTimeout: timeoutMs }
     const response = await request(url, options).catch((cause: unknown) => {

@@ -51,6 +51,17 @@ test('what came from another program goes on with its trace; a failure is one th
   expect(span).toMatchObject({ kind: api.SpanKind.SERVER, status: { code: 2, message: 'no stock' } })
 })
 
+test('the SDK gets no secret of a path or of an error', () => {
+  const path = '/hooks/qPzLmWxKbTrVnYcHdJfGsAeU'
+  const fail = () => {
+    throw new Error(`https://chat.test${path} is gone`)
+  }
+  expect(() => traceOperation({ name: 'POST', attributes: { 'url.path': path } }, fail)).toThrowError(path)
+  expect(exporter.getFinishedSpans()).toMatchObject([
+    { attributes: { 'url.path': '/hooks/***' }, status: { message: 'https://chat.test/hooks/*** is gone' } },
+  ])
+})
+
 test("figures are counters of the program's SDK", () => {
   const counted: unknown[] = []
   const createCounter = (name: string) => ({

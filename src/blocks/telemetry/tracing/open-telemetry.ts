@@ -9,8 +9,9 @@ import {
   type TracedOperation,
 } from '../../../core/contracts/tracing.ts'
 import type { Clock } from '../../../core/contracts/world.ts'
-import { textOf } from '../../../core/metrics/plain-fields.ts'
+import { bounded, textOf } from '../../../core/metrics/plain-fields.ts'
 import { busyAttribute, measuredMs } from '../analysis/bottleneck.ts'
+import { exportedAttributes } from './exported-attributes.ts'
 
 interface OtelSpanContext {
   readonly traceId: string
@@ -188,7 +189,7 @@ export class OpenTelemetryBridge {
     if (durationMs >= measuredMs && this.#clock.idleMs !== undefined)
       span.setAttributes({ [busyAttribute]: Math.max(0, durationMs - this.#clock.idleMs() + idleMs) })
     if (request === undefined) return end(operation, span)
-    span.setAttributes(operation.attributes)
+    span.setAttributes(exportedAttributes(operation))
     request.route = operation.attributes['http.route'] ?? request.route
   }
 
@@ -220,10 +221,11 @@ export class OpenTelemetryBridge {
   }
 }
 
-function end({ name, subject, attributes, outcome, error }: TracedOperation, span: OtelSpan): void {
-  span.updateName(name)
-  span.setAttributes(subject === undefined ? attributes : { 'althing.subject': subject, ...attributes })
-  if (outcome === 'failed') span.setStatus({ code: failed, message: textOf(error) })
+function end(operation: TracedOperation, span: OtelSpan): void {
+  const { name, outcome, error } = operation
+  span.updateName(bounded(name))
+  span.setAttributes(exportedAttributes(operation))
+  if (outcome === 'failed') span.setStatus({ code: failed, message: bounded(textOf(error)) })
   span.end()
 }
 

@@ -4,14 +4,14 @@ import type { TraceContext } from '../../../core/contracts/trace-context.ts'
 import {
   abandonedAttribute,
   addSampler,
-  type AttributeValue,
   operationsChannel,
   pollingAttribute,
   type TracedOperation,
 } from '../../../core/contracts/tracing.ts'
 import type { World } from '../../../core/contracts/world.ts'
-import { textOf } from '../../../core/metrics/plain-fields.ts'
+import { bounded, textOf } from '../../../core/metrics/plain-fields.ts'
 import { busyAttribute, measuredMs, waitAttributes } from '../analysis/bottleneck.ts'
+import { exportedAttributes } from './exported-attributes.ts'
 import { FewPerSecond } from './few-per-second.ts'
 import { HeadSampler } from './head-sampler.ts'
 import { KnownTraces } from './known-traces.ts'
@@ -237,7 +237,7 @@ export class Tracer implements TraceHome {
     return {
       traceId: trace.id,
       spanId,
-      name,
+      name: bounded(name),
       kind,
       service: this.#options.service,
       instance: this.#options.instance,
@@ -246,20 +246,20 @@ export class Tracer implements TraceHome {
       attributes: this.#attributesOf(operation),
       links: linksOf(operation, above === undefined ? cause?.context : undefined),
       ...(parentId !== undefined && { parentId }),
-      ...(operation.outcome === 'failed' && { error: textOf(error) }),
+      ...(operation.outcome === 'failed' && { error: bounded(textOf(error)) }),
     }
   }
 
-  #attributesOf({ subject, attributes, context }: TracedOperation): Span['attributes'] {
-    const { startedMs, durationMs, idleMs, above, trace, isUnfinished } = context as Place
-    const all: Record<string, AttributeValue> = subject === undefined ? {} : { 'althing.subject': subject }
+  #attributesOf(operation: TracedOperation): Span['attributes'] {
+    const { startedMs, durationMs, idleMs, above, trace, isUnfinished } = operation.context as Place
+    const all = exportedAttributes(operation)
     const blocked = this.#blocks.between(startedMs, startedMs + durationMs)
-    if (blocked !== '') all[waitAttributes.loop] = blocked
+    if (blocked !== '') all[waitAttributes.loop] ??= blocked
     if (durationMs >= measuredMs && this.#options.world.clock.idleMs !== undefined)
       all[busyAttribute] = Math.max(0, Math.round(10 * (durationMs - idleMs)) / 10)
     if (above === undefined && trace.dropped > 0) all['althing.spans.dropped'] = trace.dropped
     if (isUnfinished) all['althing.unfinished'] = true
-    return Object.assign(all, attributes)
+    return all
   }
 }
 

@@ -47,6 +47,26 @@ test('a job belongs to the trace in which it was added, and says for how long it
   expect(named('send')[0]?.parentId).toBe(done?.spanId)
 })
 
+test("no span has a workflow's token: not as a subject, in a key, in an attribute or in an error", async () => {
+  const refund = althing.workflows.open(
+    'refund',
+    async (workflow) => (await workflow.createToken('ask')).token,
+  )
+  const token = await refund.result((await refund.start(1)).id)
+  const approve = async (): Promise<never> => {
+    await althing.workflows.resolveToken(token, true)
+    await althing.store.get('logins/qPzLmWxKbTrVnYcHdJfGsAeU')
+    throw new Error(`${token} came too late${'!'.repeat(100_000)}`)
+  }
+  const attributes = { 'http.route': '/:shop/pin/:secret', 'url.path': '/acme/pin/1234', link: `/a/${token}` }
+  await expect(traceOperation({ name: 'approve', attributes }, approve)).rejects.toThrow('too late')
+  await vi.waitFor(() => expect(named('approve')).toHaveLength(1), wait)
+  expect(JSON.stringify(kept)).not.toContain(token.slice(0, 32))
+  expect(named('althing.store.get')[0]?.attributes['althing.subject']).toBe('logins/***')
+  expect(named('approve')[0]?.attributes['url.path']).toBe('/acme/pin/***')
+  expect(named('approve')[0]?.error?.length).toBeLessThanOrEqual(4_096)
+})
+
 test('jobs that were added together, and repeated ones, begin traces of their own', async () => {
   const mails = althing.queues.open<string>('mails')
   await traceOperation({ name: 'news' }, async () => {
