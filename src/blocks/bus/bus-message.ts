@@ -17,6 +17,8 @@ export interface Message<Data = unknown> extends MessageHeader {
 export interface BusHeader extends MessageHeader {
   readonly id: string
   readonly subject: string
+  /** Of a published message: the sender's `Broadcast.scope`. */
+  readonly scope?: string | undefined
   /** Of a request: the one replier that is asked. Of an answer: who asked. */
   readonly to?: string | undefined
   /** Of a request: who waits for the answer. */
@@ -49,7 +51,7 @@ export function dataOf(message: BusMessage): unknown {
 }
 
 export function shownMessage<Data>(message: BusMessage): Message<Data> {
-  const { to: _to, from: _from, error: _error, hasLeft: _hasLeft, ...request } = message.header
+  const { to: _to, from: _from, error: _error, hasLeft: _hasLeft, scope: _scope, ...request } = message.header
   const { timeoutMs: _timeoutMs, retriesLeft: _retriesLeft, replyTo: _replyTo, ...header } = request
   return { ...header, data: dataOf(message) as Data }
 }

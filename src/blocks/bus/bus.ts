@@ -134,7 +134,10 @@ export class BusService extends Service {
     const header = this.#header(subject, options)
     const { signal, timeoutMs } = options
     const text = dataText(checkLoss('data', data), 'data', valueDialects.internal)
-    await this.#broadcast.send(encodeRecord({ ...header, id: this.#newId() }, text), { signal, timeoutMs })
+    await this.#broadcast.send(
+      encodeRecord({ ...header, id: this.#newId(), scope: this.#broadcast.scope }, text),
+      { signal, timeoutMs },
+    )
   }
 
   /**
@@ -347,11 +350,16 @@ export class BusService extends Service {
     }
   }
 
+  #isOfStore({ scope }: { readonly scope?: string | undefined }): boolean {
+    return scope === undefined || scope === this.#broadcast.scope
+  }
+
   #hear(record: Uint8Array): void {
     try {
       const message = decodeMessage(record)
       if (message.header.to !== undefined) this.#requests.take(message)
-      else for (const inbox of this.#subscribers.matching(message.header.subject)) inbox.offer(message)
+      else if (this.#isOfStore(message.header))
+        for (const inbox of this.#subscribers.matching(message.header.subject)) inbox.offer(message)
     } catch (error) {
       this.world.logger.log('warn', 'ignored a malformed message on the bus', { error: errorText(error) })
     }

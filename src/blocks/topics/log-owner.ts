@@ -16,8 +16,8 @@ export async function ownedLog(store: Store, world: World, log: Log): Promise<Lo
   try {
     if (hasCopies && !(await checkOwner(store, log, (error) => pairing.failed(error))))
       // A role that only reads must not wait for it.
-      void Promise.all([noteAddress(store, log.place), warnOfOwnTopics(store, world)]).catch(
-        (error: unknown) => reportFailure(world, 'could not record which log this store uses', error),
+      void noteAddress(store, log.place).catch((error: unknown) =>
+        reportFailure(world, 'could not record which log this store uses', error),
       )
     return await pairing.guarded()
   } catch (error) {
@@ -37,17 +37,4 @@ export async function assertNotMoved(store: Store, call: CallOptions): Promise<v
   if (store.hasRole !== undefined) return
   const seals = await readSeals(store, { ...call, consistency: 'serializable' })
   if (seals.log !== undefined && seals.log !== seals.store) throw sealedError(seals.log)
-}
-
-async function warnOfOwnTopics(store: Store, { logger }: World): Promise<void> {
-  if ((await readSeals(store)).log !== undefined) return
-  const own = await store.openLog?.()
-  const message =
-    "the option log hides this store's own topics; `althing migrate` moves them, unless you already have"
-  try {
-    const topics = (await own?.topics())?.length ?? 0
-    if (topics > 0) logger.log('warn', message, { topics })
-  } finally {
-    await own?.close()
-  }
 }

@@ -12,7 +12,7 @@ import { assertNotMoved } from './log-owner.ts'
 import { sqlLogOf } from './sql-log.ts'
 import { settingsFrom } from './topic-options.ts'
 import type { TopicOptions } from './topic-types.ts'
-import { assertNothingUnmoved } from './unmoved-topic.ts'
+import { assertNothingUnmoved, checkRecordedLog, recordLog } from './unmoved-topic.ts'
 
 /** The topic settings that a caller requested. */
 export type WantedTopic = Pick<TopicOptions<never>, 'partitions' | 'retention' | 'compact' | 'create'>
@@ -86,8 +86,9 @@ export class TopicCatalog {
       log.shared === undefined
         ? (listed = await log.topics(call)).find((topic) => topic.name === name)
         : await log.shared.topic(name, call)
-    if (this.#user?.isOwnLog === false && !this.#known.has(name))
-      await assertNothingUnmoved({ ...this.#user, log, world: this.#world }, name, look, call)
+    const user = this.#known.has(name) ? undefined : this.#user && { ...this.#user, log, world: this.#world }
+    const isUnrecorded = user !== undefined && !(await checkRecordedLog(user, name, call)) && !user.isOwnLog
+    if (isUnrecorded) await assertNothingUnmoved(user, name, look, call)
     let found = await look()
     if (found === undefined && wanted.create !== false) {
       await log.create(newTopic(name, wanted), call).catch(async (error: unknown) => {
@@ -111,6 +112,7 @@ export class TopicCatalog {
         },
       )
     }
+    if (isUnrecorded) await recordLog(user, found, call)
     this.#warnOfOtherSettings(found, wanted)
     this.#known.set(name, found)
     this.#creations.delete(name)

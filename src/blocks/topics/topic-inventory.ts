@@ -7,6 +7,13 @@ export const topicInventory: BlockData = {
   keys: [
     { prefix: '/althing/topics/', lifetime: 'process' },
     { prefix: '/althing/topics/*/groups/*/offsets/', lifetime: 'durable', decode: recordIn },
+    // The new store may be the log itself. Otherwise the topic's next user writes this again.
+    {
+      prefix: '/althing/topics/*/log',
+      lifetime: 'durable',
+      decode: recordIn,
+      rewrite: async ({ key }) => ({ key }),
+    },
     { prefix: '/althing/topics/*/dead/', lifetime: 'durable', decode: recordIn },
     { prefix: '/althing/topics/*/replays/', lifetime: 'durable', decode: recordIn },
     { prefix: '/althing/topics/_writers/*/decision', lifetime: 'durable', decode: recordIn },

@@ -7,7 +7,10 @@ import type { Assignment } from './topic-types.ts'
 /**
  * Where topics are in the store:
  *
+ *     NAME/log                       the kind of separate log that has the topic
  *     NAME/producers/PRODUCER        its mod revision is the epoch of the producer of that name
+ *     NAME/configured/OPTION         `configure` has set `retention` or `compact`, so opening does not change it
+ *     NAME/events/…                  only in an event store's topic
  *     NAME/groups/GROUP/members/ID   on the member's lease
  *     NAME/groups/GROUP/offsets/N    where the group goes on in partition N
  *     NAME/groups/GROUP/owners/N     on the member's lease; the create revision is the fencing token
@@ -37,6 +40,13 @@ export interface OffsetRecord {
   readonly anchor?: Anchor | undefined
   /** The log's own transactions move the offset too, and may be ahead. */
   readonly isNative?: boolean | undefined
+  readonly begun?: Begun | undefined
+}
+
+/** Owners have begun to handle this message `count` times in a row, and none is known to have survived it. */
+export interface Begun {
+  readonly offset: number
+  readonly count: number
 }
 
 export interface PlanRecord {
@@ -48,6 +58,10 @@ export interface PlanRecord {
 
 export function topicPrefix(topic: string): ByteString {
   return `${topicsPrefix}${topic}/`
+}
+
+export function eventsPrefix(topic: string): ByteString {
+  return `${topicPrefix(topic)}events/`
 }
 
 export function groupsPrefix(topic: string): ByteString {

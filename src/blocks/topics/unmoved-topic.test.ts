@@ -1,12 +1,14 @@
 import { expect, test } from 'vitest'
 import { overriding, simulate } from '../../core/block/test-bed.test-support.ts'
 import { type ErrorCode, refusal } from '../../core/contracts/errors.ts'
+import type { Store } from '../../core/contracts/store.ts'
+import { decorated } from '../../core/base/decorated.ts'
 import { openLocalStore } from '../open-stores.ts'
 import { TopicService } from './topic-service.ts'
 import { assertNothingUnmoved } from './unmoved-topic.ts'
 
 test.for(['missing', 'prepared'])(
-  'a %s topic in a separate log is refused only while old messages are needed',
+  "a %s topic in a separate log is refused while the store's own log has it",
   (kind) =>
     simulate(async ({ store, world }) => {
       const other = await openLocalStore({ world })
@@ -19,13 +21,12 @@ test.for(['missing', 'prepared'])(
       if (kind === 'prepared')
         for (const name of ['unread', 'events']) await (await other.openLog()).create({ name, partitions: 1 })
 
-      await expect(early.open('unread').publish(2)).rejects.toThrow(/unread messages.*althing migrate/)
+      await expect(early.open('unused').publish(2)).rejects.toThrow(/hides.*althing migrate/)
       await expect(early.open('unread').consume('g')[Symbol.asyncIterator]().next()).rejects.toThrow('hides')
       await expect(
         early.events('events', options).append('b', [{ type: 'paid', data: 1 }], { expectedVersion: 0 }),
-      ).rejects.toThrow('hides the events')
-      await own.open('unread').resetOffsets('g', { to: 'end' })
-      await own.open('events').remove()
+      ).rejects.toThrow('hides')
+      for (const name of ['unread', 'events', 'unused']) await own.open(name).remove()
       for (const name of ['unread', 'events', 'unused', 'new'])
         expect(await early.open(name).publish(2)).toMatchObject({ offset: 0 })
     }),
@@ -42,6 +43,24 @@ test("a log on the store's own server is not refused when another process begins
       return found
     }
     await expect(assertNothingUnmoved({ store, log }, 'orders', findThenWrite, {})).resolves.toBeUndefined()
+  }))
+
+test('a process with another log than the one that has the topic is refused', () =>
+  simulate(async ({ store, world }) => {
+    const [first, second] = [await openLocalStore({ world }), await openLocalStore({ world })]
+    const topicsOn = (server: Store, engine: string) =>
+      new TopicService({ store, world, openLog: async () => decorated(await server.openLog!(), { engine }) })
+    const forgetful = new TopicService({ store, world })
+    const wrong = { code: 'conflict', details: { reason: 'wrong-log' } }
+    await topicsOn(first, 'redis').open('orders').publish(1)
+    await expect(forgetful.open('orders').publish(2)).rejects.toMatchObject(wrong)
+    await expect(topicsOn(second, 'nats').open('orders').publish(2)).rejects.toMatchObject(wrong)
+    expect(await topicsOn(first, 'redis').open('orders').publish(2)).toMatchObject({ offset: 1 })
+
+    // Other topics are free, as are a removed one and a log that is the store's own server.
+    await topicsOn(first, 'redis').open('orders').remove()
+    await topicsOn(store, 'redis').open('mails').publish(1)
+    for (const name of ['orders', 'mails', 'other']) await forgetful.open(name).publish(1)
   }))
 
 test('a failed lookup does not skip the check', () =>

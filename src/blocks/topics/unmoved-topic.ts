@@ -1,47 +1,79 @@
+// A topic lives in one log. These checks refuse a process whose option `log` would lead it to another.
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { endingWith } from '../../core/base/ending-with.ts'
-import { recordIn } from '../../core/block/key-operations.ts'
-import { readWholeRange } from '../../core/block/range-pages.ts'
-import { asAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { putJson, recordIn } from '../../core/block/key-operations.ts'
+import { asAlthingError, ifError, refusal } from '../../core/contracts/errors.ts'
 import type { Log, TopicSettings } from '../../core/contracts/log.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { allPartitions } from './positions.ts'
-import { groupsPrefix, type OffsetRecord, topicPrefix } from './topic-keys.ts'
+import { topicPrefix } from './topic-keys.ts'
 import { readSeals } from '../../core/contracts/seals.ts'
 
-/**
- * Refuses to begin a topic in a separate log while the store needs messages that only its own log has. An application may
- * leave other messages behind. `find` looks the topic up in the separate log.
- */
-export async function assertNothingUnmoved(
-  { store, log, world }: { readonly store: Store; readonly log: Log; readonly world?: World },
+/** Says that a topic is in a separate log. It has no address, because servers have aliases and get replaced. */
+interface LogRecord {
+  readonly engine: string
+  /** The store's incarnation. A clone chooses its log again. */
+  readonly copy: string
+}
+
+interface Parts {
+  readonly store: Store
+  readonly log: Log
+  readonly world?: World
+}
+
+type Find = () => Promise<TopicSettings | undefined>
+
+const recordKey = (topic: string): string => `${topicPrefix(topic)}log`
+const copyOf = async (store: Store): Promise<string> => (await store.control?.incarnation?.())?.copy ?? ''
+
+/** Rejects with `conflict` if the store records another kind of log for the topic. True if it records this one. */
+export async function checkRecordedLog(
+  { store, log }: Parts,
   topic: string,
-  find: () => Promise<TopicSettings | undefined>,
   call: CallOptions,
-): Promise<void> {
-  const found = await find()
-  const look = async (): Promise<string | undefined> => {
-    if (store.openLog === undefined || (await wasWritten(log, found, call))) return undefined
-    const own = await store.openLog()
-    return await endingWith(neededMessages(store, own, topic, call), () => own.close())
-  }
-  const needed = await look().catch((error: unknown) => {
-    const { code, retryable } = asAlthingError(error)
-    const isOutage = retryable || code === 'timeout'
-    if (code === 'aborted' || isOutage) throw error
-    // A process that can never use the store's own log has never needed to.
-    if (world)
-      reportFailure(world, "could not check whether the option log hides the store's own topics", error)
-    return undefined
-  })
-  // The option may name the store's own server, where another process has just begun the topic.
-  if (needed === undefined || (await wasWritten(log, await find(), call))) return
+): Promise<boolean> {
+  const key = recordKey(topic)
+  const [kv] = (await store.range({ key }, call).catch(ifError('permission-denied')))?.kvs ?? []
+  const record = kv && recordIn<LogRecord>(kv)
+  if (record === undefined || record.copy !== (await copyOf(store))) return false
+  if (record.engine === log.engine) return true
+  const own = log.engine === undefined ? 'has no option log' : `has a log on ${log.engine}`
   throw refusal(
     'conflict',
-    `the option log hides ${needed} of the topic '${topic}' in the store's own log. Run \`althing migrate\` before you deploy the option, or remove the old topic`,
-    { topic },
+    `the topic '${topic}' is in a log on ${record.engine}, but this process ${own}. Give all processes the same log, and commands ALTHING_LOG_URL. If that log is gone, run \`althing del ${key} --force\``,
+    { topic, reason: 'wrong-log' },
+  )
+}
+
+/** Call it once the topic exists in the separate log. The option may name the store's own server, which needs no record. */
+export async function recordLog(parts: Parts, topic: TopicSettings, call: CallOptions): Promise<void> {
+  const { store, log } = parts
+  if (log.engine === undefined || (await ownTopic(parts, topic.name, async () => topic, call)) === 'same')
+    return
+  const record: LogRecord = { engine: log.engine, copy: await copyOf(store) }
+  // A role may only read, and a full store must still serve its consumers.
+  await store
+    .txn({ then: [putJson(recordKey(topic.name), record)] }, call)
+    .catch(ifError('permission-denied'))
+    .catch(ifError('no-space'))
+}
+
+/** Refuses to begin a topic in a separate log while the store's own log has it. `find` looks it up in the separate log. */
+export async function assertNothingUnmoved(
+  parts: Parts,
+  topic: string,
+  find: Find,
+  call: CallOptions,
+): Promise<void> {
+  if (await wasWritten(parts.log, await find(), call)) return
+  if ((await ownTopic(parts, topic, find, call)) !== 'other') return
+  throw refusal(
+    'conflict',
+    `the option log hides the topic '${topic}' in the store's own log. Run \`althing migrate\` before you deploy the option, or remove the old topic`,
+    { topic, reason: 'wrong-log' },
   )
 }
 
@@ -61,22 +93,33 @@ export async function hasEvents(store: Store, topic: string): Promise<boolean> {
   return (await store.range({ ...heads, limit: 1, skipCount: true })).kvs.length > 0
 }
 
-async function neededMessages(
-  store: Store,
-  own: Log,
+/** What the store's own log has under this name: the `same` topic as the separate log, an `other`, or `none` in use. */
+async function ownTopic(
+  { store, log, world }: Parts,
   topic: string,
+  find: Find,
   call: CallOptions,
-): Promise<string | undefined> {
-  const old = (await own.topics(call)).find(({ name }) => name === topic)
-  if (!(await wasWritten(own, old, call)) || (await readSeals(store, call)).log !== undefined)
-    return undefined
-  if (await hasEvents(store, topic)) return 'the events'
-  for (const kv of (await readWholeRange(store, prefixRange(groupsPrefix(topic)), call)).kvs) {
-    const partition = /\/offsets\/(\d+)$/.exec(kv.key)?.[1]
-    if (partition === undefined) continue
-    const of = { topic, partition: Number(partition) }
-    const { start, highWatermark } = await own.state(of, call)
-    if (Math.max(start, recordIn<OffsetRecord>(kv).offset) < highWatermark) return "a group's unread messages"
+): Promise<'none' | 'same' | 'other'> {
+  const look = async (own: Log): Promise<'none' | 'same' | 'other'> => {
+    const old = (await own.topics(call)).find(({ name }) => name === topic)
+    if (old === undefined || (await readSeals(store, call)).log !== undefined) return 'none'
+    if (log.shared !== undefined || (await find())?.partitions !== old.partitions) return 'other'
+    for (const partition of allPartitions(old)) {
+      const endIn = async (each: Log) => (await each.state({ topic, partition }, call)).highWatermark
+      const [before, end, after] = [await endIn(log), await endIn(own), await endIn(log)]
+      if (end < before || end > after) return 'other'
+    }
+    return 'same'
   }
-  return undefined
+  try {
+    const own = await store.openLog?.()
+    return own === undefined ? 'none' : await endingWith(look(own), () => own.close())
+  } catch (error) {
+    const { code, retryable } = asAlthingError(error)
+    if (code === 'aborted' || code === 'timeout' || retryable) throw error
+    // A process that can never use the store's own log has never needed to.
+    if (world)
+      reportFailure(world, "could not check whether the option log hides the store's own topics", error)
+    return 'none'
+  }
 }

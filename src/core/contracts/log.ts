@@ -16,6 +16,8 @@ export interface Log {
   idleWaitMs?(): number
   /** Names the server, if the log is not the store's own. For internal use by the blocks. */
   readonly place?: string
+  /** @internal The kind of server behind `place`, such as `kafka`. */
+  readonly engine?: string
   /** @internal Present in a separate log that is not `shared`. */
   notes?(id: string): LogNotes
   /** Returns a value that changes when the server may have lost records. Readers then check their position. */

@@ -109,6 +109,8 @@ export interface Siblings<Value> {
 export interface Broadcast {
   /** This client's address, if the engine can deliver a message to one client. */
   readonly address?: string | undefined
+  /** Set where other stores share the channel. A listener must drop the messages of a sender with another scope. */
+  readonly scope?: string | undefined
   /**
    * Sends a message to all listeners, including the sender. Rejects with `too-large` if it exceeds the
    * store's value size limit. With another client's `address` as `to`, the engine may skip all other clients.

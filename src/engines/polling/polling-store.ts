@@ -52,6 +52,8 @@ export interface PollingStoreOptions<Call, Answer, Command, Reply> extends Pick<
   readonly history: HistoryBounds
   /** The name of the server's history; see `HistoryPage.epoch`. */
   readonly epoch?: string
+  /** See `Broadcast.scope`. */
+  readonly broadcastScope?: string
   readonly plainKeys?: ((store: Store) => Store['plainKeys']) | undefined
 }
 
@@ -104,7 +106,13 @@ export class PollingStore<Call, Answer, Command, Reply> extends CommandStore imp
     this.#leases = options.leases ?? new LeaseCalls(calls, commands)
     this.#feed = new WatchFeed({ calls, connection, commands, notices: options.notices, line: this.#line })
     const { broadcasts } = commands
-    this.broadcast = new ServerBroadcast({ calls, connection, broadcasts, capabilities })
+    this.broadcast = new ServerBroadcast({
+      calls,
+      connection,
+      broadcasts,
+      capabilities,
+      scope: options.broadcastScope,
+    })
     this.#dropHistoryAtMs = history.keepRevisions === 0 && history.keepMs === 0 ? Infinity : -Infinity
     this.#upkeep = new Upkeep(calls, commands, history)
     if (calls.world.isServerless === true) this.#upkeep.runOnlyWhile(() => this.#feed.isWatching)

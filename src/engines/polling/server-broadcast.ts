@@ -16,6 +16,7 @@ export interface ServerBroadcastParts<Call, Answer> {
   readonly connection: ServerConnection<Call, Answer>
   readonly broadcasts: Batches<Outgoing, unknown, Call, Answer>
   readonly capabilities: StoreCapabilities
+  readonly scope?: string | undefined
 }
 
 /** The first byte of what is sent. */
@@ -29,6 +30,7 @@ const echoMsMax = 2_500
  */
 export class ServerBroadcast<Call, Answer> implements Broadcast {
   readonly address: string
+  readonly scope: string | undefined
   readonly #parts: ServerBroadcastParts<Call, Answer>
   readonly #waiting: BatchQueue<Outgoing, unknown, Call, Answer>
   readonly #listener: ServerListener
@@ -43,6 +45,7 @@ export class ServerBroadcast<Call, Answer> implements Broadcast {
   constructor(parts: ServerBroadcastParts<Call, Answer>) {
     const { calls, connection, broadcasts } = parts
     this.#parts = parts
+    this.scope = parts.scope
     this.address = randomId(calls.world, 16)
     this.#echo = framed(kinds.echo, Buffer.from(this.address, 'hex'))
     this.#waiting = new BatchQueue(calls, sentOnce(broadcasts), { isMutation: true, sentMax: 1 })

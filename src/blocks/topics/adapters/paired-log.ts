@@ -55,9 +55,10 @@ export async function openPairedLog(
     .split(',')
     .sort()
     .join()
+  const engine = /^(althing|kafka|nats)/.exec(url)?.[0] ?? 'redis'
   return {
     openLog: async () =>
-      decorated(await paired.openLog(), { place: name, notes: paired.notes?.bind(paired) }),
+      decorated(await paired.openLog(), { place: name, engine, notes: paired.notes?.bind(paired) }),
     close: () => paired.close(),
   }
 }
