@@ -74,7 +74,17 @@ class OurCluster implements Cluster, DoorCluster {
     const nodes = addresses.map((_, index) => {
       const data = path.join(folder.path, `n${index + 1}`)
       const http = httpAddresses[index] as string
-      const args = ['--id', String(index + 1), '--members', members, '--data', data, '--http', http]
+      const args = [
+        '--id',
+        String(index + 1),
+        '--members',
+        members,
+        '--data',
+        data,
+        '--http',
+        http,
+        '--http-insecure',
+      ]
       if (door !== undefined) args.push(`--${door}`, doorAddresses[index] as string)
       return new ServerProcess(process.execPath, [command, 'node', ...args, ...(flags[index] ?? [])])
     })

@@ -213,6 +213,7 @@ function embeddedIn(world: ReturnType<typeof createNodeWorld>, dataFolder: strin
     places: [],
     controlAddress: '',
     consoleUrl: '',
+    consoleToken: '',
     ready: async () => {},
     stop: () => supervisor.stop(),
   }

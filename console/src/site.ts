@@ -9,3 +9,6 @@ export const root = icon === undefined ? '/' : new URL(icon).pathname.replace(/[
 export const mode = (page?.documentElement.dataset['mode'] ?? 'node') as 'node' | 'standalone' | 'mounted'
 
 export const isOnNode = mode === 'node'
+
+/** Where the consoles of the other nodes are. Those of a local cluster share the token in this page's address. */
+export const memberRoot = root.startsWith('/t/') ? root : '/'

@@ -3,6 +3,7 @@ import { isLoopback } from '../core/contracts/address.ts'
 import { isAlthingError } from '../core/contracts/errors.ts'
 import { LocalStore } from '../engines/local/local-store.ts'
 import { checkToken, listenAlone } from '../server/console/standalone-console.ts'
+import { givenConsoleToken } from '../server/kept-console-token.ts'
 import { NodeLogger } from '../world/logger.ts'
 import { secretIn } from './access/secret-input.ts'
 import { certificateFiles } from './arguments.ts'
@@ -14,8 +15,8 @@ import { untilStopped } from './until-stopped.ts'
 const takes = {
   '--listen <address>': 'address to listen on (default: 127.0.0.1:7500, or a free port)',
   '--token-file <file>':
-    'file with the token that callers must present (or $ALTHING_CONSOLE_TOKEN); required beyond loopback',
-  '--read-only': 'refuse every request that would change something',
+    'file with the token that callers must present (or $ALTHING_CONSOLE_TOKEN); default on loopback: a generated one',
+  '--read-only': 'refuse every change, and mask credentials in all answers',
   '--skip-alerts': 'do not evaluate alert rules',
   '--http-cert <file>': 'serve HTTPS with this certificate (PEM)',
   '--http-key <file>': 'private key for --http-cert (PEM)',
@@ -33,8 +34,7 @@ export function registerConsoleCommand(program: Command): void {
 
 async function serve(typed: Typed<typeof takes>): Promise<void> {
   const { listen, tokenFile, readOnly } = typed
-  const token =
-    tokenFile === undefined ? process.env['ALTHING_CONSOLE_TOKEN'] || undefined : await secretIn(tokenFile)
+  const token = tokenFile === undefined ? givenConsoleToken() : await secretIn(tokenFile)
   checkToken(token, listen, 'set ALTHING_CONSOLE_TOKEN, or pass --token-file')
   const tls = certificateFiles('--http-', typed.httpCert, typed.httpKey)
   const options = { listen, token, tls, readOnly, alerts: typed.skipAlerts !== true }
@@ -56,7 +56,7 @@ async function serve(typed: Typed<typeof takes>): Promise<void> {
         warn(
           'the token and the data are sent unencrypted. Pass --http-cert, or use a proxy that terminates TLS',
         )
-      const text = `Console: ${server.url}\nAPI:     ${server.url}docs\nMetrics: ${server.url}metrics\nPress Ctrl-C to stop.\n`
+      const text = `Console: ${server.url}\nAPI:     ${server.url}docs\nMetrics: ${new URL('/metrics', server.url).href}\nPress Ctrl-C to stop.\n`
       await print(typed.json, { event: 'ready', url: server.url }, text)
       await stopped
     } finally {

@@ -5,6 +5,8 @@ import { type ConsensusProtocol, isConsensusProtocol } from '../protocols/consen
 import { lockHolder } from '../world/folder-lock.ts'
 import { storeDirectory } from '../engines/open/data-folder.ts'
 import type { DoorAddresses } from '../compat/endpoints/front-doors.ts'
+import { consoleAddress } from './http/access/console-token.ts'
+import { keptConsoleToken } from './kept-console-token.ts'
 
 /** A node that runs, or ran, on this machine. */
 export interface NodePlace extends DoorAddresses {
@@ -78,7 +80,8 @@ export function alreadyRuns(dataFolder: string, error: unknown): unknown {
   const places = readNote(dataFolder) ?? []
   const http = places.find((place) => place.http !== undefined)?.http
   const store = places.length === 0 ? '' : `: ${urlOf(places)}`
-  const console = http === undefined ? '' : `, console http://${http}/`
+  const console =
+    http === undefined ? '' : `, console ${consoleAddress(`http://${http}`, keptConsoleToken(dataFolder))}`
   return new AlthingError(
     'conflict',
     `${dataFolder} is in use by process ${String(pid)}${store}${console}. Stop it first, or choose another folder with --data`,

@@ -28,6 +28,8 @@ import { storeDirectory } from '../engines/open/data-folder.ts'
 import { freePorts } from './free-ports.ts'
 import { type DoorPorts, localDoors } from '../compat/endpoints/door-ports.ts'
 import type { HttpListener } from './http-listener.ts'
+import { consoleAddress } from './http/access/console-token.ts'
+import { consoleTokenFor, keepConsoleToken } from './kept-console-token.ts'
 import { ensureMemberSecret, readMemberSecret } from './member-secret.ts'
 import { hasRecovered, recoveringMessage } from './recovery.ts'
 import { Supervisor } from './supervisor.ts'
@@ -87,6 +89,8 @@ export class LocalCluster {
   readonly places: readonly LocalPlace[]
   readonly clusterId: string
   readonly protocol: ConsensusProtocol
+  /** The same on all nodes. */
+  readonly consoleToken: string
   readonly #world: World
   readonly #control: HttpListener
   readonly #lock: FolderLock
@@ -117,9 +121,11 @@ export class LocalCluster {
     const places = await withDoors(options, await placesOf(options))
     const memberKeys = await memberKeysOf(options, places)
     await survivorsGone(world, dataFolder)
+    const consoleToken = consoleTokenFor(dataFolder, world)
+    keepConsoleToken(dataFolder, consoleToken)
     const supervisor = new Supervisor(world, join(dataFolder, 'logs'))
     const control = await startControlServer(supervisor)
-    const cluster = new LocalCluster(world, supervisor, control, places, lock)
+    const cluster = new LocalCluster(world, supervisor, control, places, { lock, consoleToken })
     for (const place of places) cluster.#addNode(place, options, memberKeys)
     return cluster
   }
@@ -129,7 +135,7 @@ export class LocalCluster {
     supervisor: Supervisor,
     control: HttpListener,
     places: readonly LocalPlace[],
-    lock: FolderLock,
+    { lock, consoleToken }: { readonly lock: FolderLock; readonly consoleToken: string },
   ) {
     this.#world = world
     this.supervisor = supervisor
@@ -138,6 +144,7 @@ export class LocalCluster {
     this.clusterId = places[0]?.cluster ?? ''
     this.protocol = places[0]?.protocol ?? 'raft'
     this.#lock = lock
+    this.consoleToken = consoleToken
   }
 
   get url(): string {
@@ -150,7 +157,7 @@ export class LocalCluster {
   }
 
   get consoleUrl(): string {
-    return `http://${this.places[0]?.http}/`
+    return consoleAddress(`http://${this.places[0]?.http}`, this.consoleToken)
   }
 
   /**
@@ -209,7 +216,7 @@ export class LocalCluster {
         place.http,
         ...flags.flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag}`, value])),
       ],
-      env: { ALTHING_CONTROL: this.#control.address },
+      env: { ALTHING_CONTROL: this.#control.address, ALTHING_CONSOLE_TOKEN: this.consoleToken },
       runtimeFlags: heapFlags(),
       onLogLine: (line) => {
         const progress = /"progress":"(.*?)"/.exec(line)?.[1]

@@ -59,6 +59,8 @@ export interface NodeServerOptions
   readonly httpTls?: HttpTls
   /** Serves HTTP to other machines without TLS, and without access control: behind a proxy that looks after both. */
   readonly isHttpInsecure?: boolean
+  /** HTTP callers must present it while access control is off. Absent: they need nothing. */
+  readonly consoleToken?: string | undefined
   /** `host:port` at which services are found over DNS (UDP and TCP); absent: they are not. */
   readonly dns?: string
   /** Serves DNS to other machines: it has no encryption, and knows no callers. */
@@ -268,7 +270,7 @@ async function serveHttp(
   metrics: NodeMetrics,
   services: readonly BackgroundService[],
 ): Promise<HttpServer | undefined> {
-  const { http, clusterId, control, consoleFolder, isHttpInsecure } = options
+  const { http, clusterId, control, consoleFolder, isHttpInsecure, consoleToken } = options
   const httpTls = httpTlsOf(options)
   if (http === undefined) return undefined
   const { HttpServer } = await import('./http/http-server.ts')
@@ -286,6 +288,7 @@ async function serveHttp(
     onRequest: (route, method, status, seconds) => metrics.requestAnswered(route, method, status, seconds),
     tls: httpTls,
     isHttpInsecure,
+    consoleToken,
     control,
     consoleFolder,
   })
@@ -341,7 +344,7 @@ class RunningNodeServer implements NodeServer {
   }
 }
 
-function httpTlsOf({ tls, httpTls }: NodeServerOptions): HttpTls | undefined {
+export function httpTlsOf({ tls, httpTls }: NodeServerOptions): HttpTls | undefined {
   if (httpTls !== undefined || tls === undefined || isSecretTls(tls)) return httpTls
   const { certFile, keyFile } = tls
   return certFile === undefined || keyFile === undefined ? undefined : { certFile, keyFile }

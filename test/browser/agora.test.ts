@@ -152,7 +152,7 @@ describe('the wall', () => {
   const row = (name: string, state: string) =>
     wall.page.locator(`[data-name="${name}"][data-state="${state}"]`)
   const event = (text: string) => wall.page.locator('#events').getByText(text).first()
-  const state = async () => (await (await fetch(`${wallUrl}/state`)).json()) as WallState
+  const state = async () => (await (await fetch(new URL('/state', wallUrl))).json()) as WallState
   const pidOf = async (name: string) => (await state()).processes?.find((each) => each.name === name)?.pid
 
   test("is linked with the page, and shows the load's figures", async () => {
@@ -221,7 +221,7 @@ describe('the wall', () => {
     const other = worker === 'worker-1' ? 'worker-2' : 'worker-1'
     await text.getByText('I searched').waitFor()
     // A click on the wall could take longer than the rest of the answer.
-    await fetch(`${wallUrl}/processes/${worker}/kill`, { method: 'POST' })
+    await fetch(new URL(`/processes/${worker}/kill`, wallUrl), { method: 'POST' })
     await row(worker, 'down').waitFor()
 
     await answer.getByText(`Begun on ${worker}, finished on ${other}`).waitFor()

@@ -16,6 +16,8 @@ interface UpLine {
 /** `althing up`, as a user would start it, in a folder of its own. */
 export class UpCluster {
   readonly url: string
+  /** The path of each node's console, with the token. */
+  readonly #root: string
   readonly #nodes: UpLine['nodes']
   readonly #child: ChildProcess
   readonly #exited: Promise<void>
@@ -35,6 +37,7 @@ export class UpCluster {
 
   private constructor(line: UpLine, child: ChildProcess, exited: Promise<void>, folder: string) {
     this.url = line.url
+    this.#root = new URL(line.console).pathname
     this.#nodes = line.nodes
     this.#child = child
     this.#exited = exited
@@ -44,7 +47,7 @@ export class UpCluster {
   consoleOf(node: number): string {
     const found = this.#nodes.find(({ id }) => id === node)
     if (found === undefined) throw new Error(`there is no node ${node}`)
-    return `http://${found.http}/`
+    return `http://${found.http}${this.#root}`
   }
 
   etcdOf(node: number): string | undefined {

@@ -21,8 +21,6 @@ function althing(args: readonly string[], env: Readonly<Record<string, string>> 
 beforeAll(async () => {
   cluster = await UpCluster.start(1)
   browser = await TestBrowser.start()
-  token = (JSON.parse(althing(['access', 'enable'])) as { readonly token: string }).token
-  await browser.page.goto(cluster.consoleOf(1))
 })
 
 afterAll(async () => {
@@ -30,8 +28,21 @@ afterAll(async () => {
   await cluster?.stop()
 })
 
+test('without access control, an address that lacks the generated token asks for it', async () => {
+  const { page } = browser
+  const { origin, pathname } = new URL(cluster.consoleOf(1))
+  await page.goto(origin)
+  await page.getByText('Open the address that this console printed').waitFor()
+  await page.getByLabel('Token').fill(pathname.split('/')[2] ?? '')
+  await page.getByRole('button', { name: 'Sign in' }).click()
+  await page.locator('.verdict:is([data-state=healthy], [data-state=attention])').waitFor()
+  await page.context().clearCookies()
+})
+
 test('shows nothing but the way in until somebody has signed in', async () => {
   const { page } = browser
+  token = (JSON.parse(althing(['access', 'enable'])) as { readonly token: string }).token
+  await page.goto(cluster.consoleOf(1))
   await page.getByRole('heading', { name: 'Sign in' }).waitFor()
   expect(await page.locator('nav').count()).toBe(0)
   await page.getByLabel('User').fill('root')

@@ -130,6 +130,7 @@ export async function answersToCalls(
     const [method, path, body] = call.split(' ') as [string, string, string?]
     const reply = await fetch(`${node.http}/api/v1${path}`, {
       method,
+      headers: { authorization: `Bearer ${node.token}` },
       ...(body === undefined ? {} : { body }),
     })
     const text = await reply.text()

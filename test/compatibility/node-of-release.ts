@@ -41,6 +41,8 @@ export async function done(running: Promise<Answer>): Promise<Readonly<Record<st
 export class NodeOfRelease {
   readonly url: string
   readonly http: string
+  /** For its HTTP API. Releases without a console token ignore it. */
+  readonly token = 'the-token-of-the-console'
   readonly #script: string
   readonly #process: Child
 
@@ -84,7 +86,7 @@ export class NodeOfRelease {
     this.url = `althing://127.0.0.1:${port}`
     this.http = `http://127.0.0.1:${httpPort}`
     this.#script = script
-    this.#process = Child.script(script, args)
+    this.#process = Child.script(script, args, { env: { ALTHING_CONSOLE_TOKEN: this.token } })
   }
 
   /**

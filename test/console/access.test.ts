@@ -191,7 +191,36 @@ describe('on its own port', () => {
     ])
   })
 
-  test('without a token, it refuses other host names and other origins', async () => {
+  test('without a token, it prints an address with a new one, which only probes and exporters can do without', async () => {
+    using printed = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
+    await using server = await serveConsole({ althing, listen })
+    await using other = await serveConsole({ althing, listen })
+    expect(printed).toHaveBeenCalledWith(`Althing console: ${server.url}\n`)
+    const { origin, pathname } = new URL(server.url)
+    for (const root of ['/', new URL(other.url).pathname])
+      expect(await exceptions(origin + root, routes, ownPage, 401)).toEqual([
+        'get /health',
+        'get /metrics',
+        'post /v1/traces',
+        'post /v1/logs',
+        'post /v1/metrics',
+        'post /api/v1/latency/counts',
+        'post /api/v1/traces/chosen',
+      ])
+    expect((await fetch(`${server.url}api/v1/kv/1`, { method: 'PUT' })).status).toBe(200)
+    expect((await fetch(server.url.slice(0, -1))).url).toBe(server.url)
+    const bearer = { authorization: `Bearer ${pathname.split('/')[2]}` }
+    expect((await fetch(`${origin}/api/v1/kv/1`, { headers: bearer })).status).toBe(200)
+  })
+
+  test('a given token is not part of the address, but may be added to it', async () => {
+    const odd = 'a/token?with%odd#characters'
+    await using server = await serveConsole({ althing, listen, token: odd })
+    expect(new URL(server.url).pathname).toBe('/')
+    expect((await fetch(`${server.url}t/${encodeURIComponent(odd)}/metrics`)).status).toBe(200)
+  })
+
+  test('with a generated token, it refuses other host names and other origins', async () => {
     await using server = await serveConsole({ althing, listen })
     expect(await exceptions(server.url, routes, { host: 'rebound.test' })).toEqual(['get /health'])
     expect(await exceptions(server.url, routes, { origin: 'http://127.0.0.1:1' })).toEqual(['get /health'])

@@ -63,7 +63,10 @@ test.skipIf(postgresUnavailable() !== undefined)('the tutorial does what it says
   const [secondOrder = '', consoleLine] = linesOf(6)
   await shell([secondOrder])
   await prints('charged order 2')
-  const page = await background(`${consoleLine} --listen 127.0.0.1:0`, /(http:\/\/127\.0\.0\.1:\d+)/)
+  const page = await background(
+    `${consoleLine} --listen 127.0.0.1:0`,
+    /(http:\/\/127\.0\.0\.1:\d+\/t\/\w+)\//,
+  )
   expect(await (await fetch(`${page.url}/api/v1/workflows/definitions`)).text()).toContain('"order"')
   await page.stop()
   await onFolder.stop()

@@ -243,7 +243,10 @@ describe('Ctrl-C leaves no process behind', () => {
 
   test('after dev', async () => {
     const child = Child.command(['dev', '--data', join(folder, 'dev'), '--json'])
-    await eventually('the node', () => jsonOf(child.lines[0]))
+    const ready = await eventually('the node', () => jsonOf(child.lines[0]))
+    const { console: page } = ready as { readonly console: string }
+    const statusAt = async (path: string) => (await fetch(new URL(path, page))).status
+    expect([await statusAt('api/v1/kv'), await statusAt('/api/v1/kv')]).toEqual([200, 401])
     await expectNoneLeft(child, 0)
   })
 

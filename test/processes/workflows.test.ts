@@ -115,7 +115,7 @@ test('the command and HTTP start a run, for those who may write workflows', asyn
     await cluster.access.addApplication({ blocks: ['cron'] }),
   ]
   const post = async (token: string, body: object) => {
-    const reply = await fetch(`http://${cluster.member(1).http}/api/v1/workflows/order/start`, {
+    const reply = await fetch(`${cluster.member(1).consoleUrl}api/v1/workflows/order/start`, {
       method: 'POST',
       headers: { 'content-type': 'application/json', authorization: `Bearer ${token}` },
       body: JSON.stringify(body),
@@ -185,7 +185,7 @@ test('an operator previews a resume with the command, and makes it over HTTP', a
   const preview = Child.command(['workflows', 'resume', 'order', '7', '--dry-run', '--url', cluster.url])
   expect([(await preview.ending()).code, preview.lines]).toEqual([0, ['runs again: ship', 'keeps: mail']])
   const post = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}' }
-  const reply = await fetch(`http://${cluster.member(1).http}/api/v1/workflows/order/7/resume`, post)
+  const reply = await fetch(`${cluster.member(1).consoleUrl}api/v1/workflows/order/7/resume`, post)
   expect(await reply.json()).toEqual({ repeats: ['ship'], keeps: ['mail'] })
   await order.result('7')
 })

@@ -17,6 +17,8 @@ const usage = `Agora's wall: shows the load and the cluster that carries it. \`a
   --control HOST:PORT  the supervisor, which lists the processes and makes the faults
   --service NAME       the workers' name in discovery; default agora
   --agents N           how many agents there are
+
+ALTHING_CONSOLE_TOKEN holds the token of the nodes' consoles, or of --console.
 `
 
 const address = z.string().regex(/^[^:\s/]+:\d{1,5}$/, 'not HOST:PORT')
@@ -53,7 +55,7 @@ function readOptions(): z.output<typeof optionsForm> {
 
 async function start(): Promise<ClusterWatch> {
   const { listen, agents, control, ...watched } = readOptions()
-  const cluster = new ClusterWatch({ ...watched, control })
+  const cluster = new ClusterWatch({ ...watched, control, token: process.env['ALTHING_CONSOLE_TOKEN'] })
   const listener = getRequestListener(createWallApi({ cluster, agents }).fetch)
   const server = createServer({ keepAliveTimeout: 65_000 }, (request, reply) => void listener(request, reply))
   const [host, port] = (listen ?? '127.0.0.1:7490').split(':')

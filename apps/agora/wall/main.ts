@@ -94,8 +94,11 @@ function show(state: WallState): void {
   find('#unsupervised', HTMLElement).hidden = state.processes !== undefined
   showEvents(state.events)
   showStatus(state, recent.length > 0)
-  for (const [id, href] of Object.entries(state.links))
+  for (const [id, link] of Object.entries(state.links)) {
+    // The console's token comes in this page's address, because anyone on this machine can read the state.
+    const href = id === 'console' ? link + location.hash.slice(1) : link
     Object.assign(find(`#${id}`, HTMLAnchorElement), { href, hidden: false })
+  }
 }
 
 function showStatus({ processes = [] }: WallState, hasLoad: boolean): void {

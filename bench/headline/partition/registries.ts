@@ -69,7 +69,17 @@ export async function openOurs(): Promise<Registry> {
   const members = addresses.map((_, item) => `${item + 1}=127.0.0.1:${ports[item]}`).join(',')
   const nodes = addresses.map((http, from) => {
     const data = path.join(folder.path, String(from))
-    const args = ['--id', String(from + 1), '--members', members, '--data', data, '--http', http]
+    const args = [
+      '--id',
+      String(from + 1),
+      '--members',
+      members,
+      '--data',
+      data,
+      '--http',
+      http,
+      '--http-insecure',
+    ]
     const own = addresses.flatMap((_, to) => {
       const link = links.between.get(`${from}-${to}`)
       return link === undefined ? [] : [[ports[to], link.port]]

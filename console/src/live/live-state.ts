@@ -1,6 +1,6 @@
 import { computed, effect, signal } from '@preact/signals'
 import { ApiError, api } from '../api/client.ts'
-import { isReadOnly, learnLogin, needsSignIn, user } from './login-state.ts'
+import { hasUsers, isReadOnly, learnLogin, needsSignIn, user } from './login-state.ts'
 import type {
   ElectionEntry,
   Figures,
@@ -149,6 +149,7 @@ async function connectAgain(): Promise<void> {
     refusal.value = code === 'permission-denied' ? (error as ApiError).message : undefined
     if (code === 'unauthenticated') {
       linkState.value = 'lost'
+      hasUsers.value = (error as ApiError).details['needs'] !== 'console-token'
       needsSignIn.value = true
       return
     }

@@ -5,6 +5,8 @@ import { api } from '../api/client.ts'
 export const user = signal('')
 /** The node has asked who calls. Nothing else is shown until it knows. */
 export const needsSignIn = signal(false)
+/** Users sign in, since access control is on. Otherwise the console has one token. */
+export const hasUsers = signal(false)
 /** The console refuses this user's changes. */
 export const isReadOnly = signal(false)
 

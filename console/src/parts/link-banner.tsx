@@ -12,7 +12,7 @@ import { user } from '../live/login-state.ts'
 import { view } from '../route.ts'
 import { formatDuration } from '../text/format.ts'
 import { locale, t } from '../text/language.ts'
-import { isOnNode } from '../site.ts'
+import { isOnNode, memberRoot } from '../site.ts'
 
 /** Says, above every view, that what is shown is old, or that the node behind this page is not ready; and where to go on. */
 export function LinkBanner() {
@@ -76,7 +76,7 @@ function Elsewhere() {
       {others.map(([id, address], i) => (
         <>
           {i === 0 ? '' : ' · '}
-          <a href={`//${address}/#/${view.value}`}>{t('member.name', { node: id })}</a>
+          <a href={`//${address}${memberRoot}#/${view.value}`}>{t('member.name', { node: id })}</a>
         </>
       ))}
     </span>

@@ -63,7 +63,7 @@ export const en = {
   'engine.firing': 'Firing alerts',
   'engine.readOnly': 'Read-only',
   'engine.readOnlyMeaning': 'You have read-only access, so you cannot make this change.',
-  'engine.signIn': 'Enter the token that this console was started with.',
+  'engine.signIn': 'Open the address that this console printed when it started, or enter its token.',
   'engine.refused': 'Access denied. Sign in to the application again.',
   'overall.line': '{state}: {reasons}',
   'overall.and': ', ',
@@ -348,7 +348,7 @@ export const en = {
   'keys.replacesBinary': 'The value is not text, so it cannot be edited here. Your text replaces it.',
   'keys.losesLease': 'The key now ends with its lease. If you write it here, it stays until it is deleted.',
   'keys.internal':
-    'This key belongs to Althing itself (locks, elections, services). A change by hand can take a lock or leadership from its holder.',
+    'This key belongs to Althing itself (runs, jobs, locks), so the console cannot change it. Use the page of its block.',
   'keys.wrote': 'Wrote {key}.',
   'keys.deleted': 'Deleted {key}.',
   'keys.deleteTitle': 'Delete this key?',

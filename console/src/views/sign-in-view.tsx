@@ -1,17 +1,17 @@
 import { useState } from 'preact/hooks'
-import { basicAuthorization, signIn } from '../live/login-state.ts'
+import { basicAuthorization, hasUsers, signIn } from '../live/login-state.ts'
 import { LanguageSwitch, ThemeSwitch } from '../parts/switches.tsx'
 import { Segments } from '../parts/segments.tsx'
 import { failurePhrase } from '../parts/toasts.tsx'
 import type { Phrase } from '../text/fill-in.ts'
 import { t } from '../text/language.ts'
-import { isOnNode, root } from '../site.ts'
+import { root } from '../site.ts'
 
 const ways = ['password', 'token'] as const
 
 /** All there is to see until the node knows who asks. */
 export function SignInView() {
-  const [way, setWay] = useState<(typeof ways)[number]>(isOnNode ? 'password' : 'token')
+  const [way, setWay] = useState<(typeof ways)[number]>(hasUsers.value ? 'password' : 'token')
   const [name, setName] = useState('')
   const [secret, setSecret] = useState('')
   const [failure, setFailure] = useState<Phrase>()
@@ -33,7 +33,7 @@ export function SignInView() {
       <form class="panel sign-in-form" onSubmit={(event) => void submit(event)}>
         <Brand />
         <h1>{t('signIn.title')}</h1>
-        {isOnNode && (
+        {hasUsers.value && (
           <Segments
             label={t('signIn.way')}
             values={ways}
@@ -60,7 +60,7 @@ export function SignInView() {
         <button class="button primary" type="submit" disabled={!canSubmit}>
           {t('signIn.in')}
         </button>
-        <p class="dim">{t(isOnNode ? 'signIn.about' : 'engine.signIn')}</p>
+        <p class="dim">{t(hasUsers.value ? 'signIn.about' : 'engine.signIn')}</p>
         <div class="button-row">
           <LanguageSwitch />
           <ThemeSwitch />

@@ -116,7 +116,8 @@ async function run(world: World, cluster: DemoServer, asked: Demo): Promise<void
       `Agora     ${agora.gatewayUrls.join(' ')}`,
       `          Open it in a browser: ${asked.agents} agents are joining, and you can talk to them.`,
       ...(agora.model === undefined ? [] : [`Model     ${agora.model}. AGORA_BUDGET changes that.`]),
-      `Wall      ${wallUrl}`,
+      // The wall's page adds the fragment to its link to the console.
+      `Wall      ${wallUrl}/#${new URL(cluster.consoleUrl).pathname.slice(1)}`,
       '          Watch the cluster under load, and inject faults with a click.',
       `Console   ${cluster.consoleUrl}`,
       ...(hasNodes

@@ -3,6 +3,8 @@ import { AlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { startControlServer } from '../../server/control-server.ts'
 import { freePorts } from '../../server/free-ports.ts'
+import { consoleAddress } from '../../server/http/access/console-token.ts'
+import { consoleTokenFor, keepConsoleToken } from '../../server/kept-console-token.ts'
 import { commandScript, type LocalCluster } from '../../server/local-cluster.ts'
 import { Supervisor } from '../../server/supervisor.ts'
 import { makeFolder } from '../../world/make-folder.ts'
@@ -11,7 +13,7 @@ import { openStore } from '../target.ts'
 /** What the demo runs on: its own cluster, or a server that is running already and has no `places`. */
 export type DemoServer = Pick<
   LocalCluster,
-  'url' | 'supervisor' | 'places' | 'controlAddress' | 'consoleUrl' | 'ready' | 'stop'
+  'url' | 'supervisor' | 'places' | 'controlAddress' | 'consoleUrl' | 'consoleToken' | 'ready' | 'stop'
 >
 
 /** Starts a supervisor and a console for the store at `url`. A wrong URL or login fails before either. */
@@ -19,12 +21,22 @@ export async function useServer(world: World, url: string, dataFolder: string): 
   await (await openStore(url, world)).close()
   await makeFolder(resolve(dataFolder))
   const listen = `127.0.0.1:${(await freePorts(1))[0]}`
+  const consoleToken = consoleTokenFor(dataFolder, world)
+  keepConsoleToken(dataFolder, consoleToken)
   const supervisor = new Supervisor(world, join(dataFolder, 'logs'))
   const control = await startControlServer(supervisor)
   const ready = (): Promise<void> =>
     new Promise((started, failed) => {
       const args = ['console', '--url', url, '--listen', listen, '--json']
-      supervisor.add({ name: 'console', kind: 'wall', script: commandScript, args, onLine: () => started() })
+      const env = { ALTHING_CONSOLE_TOKEN: consoleToken }
+      supervisor.add({
+        name: 'console',
+        kind: 'wall',
+        script: commandScript,
+        args,
+        env,
+        onLine: () => started(),
+      })
       const message = `the console has stopped; see ${supervisor.logFile('console')}`
       void supervisor.exited('console').then(() => failed(new AlthingError('unavailable', message)))
     })
@@ -37,7 +49,8 @@ export async function useServer(world: World, url: string, dataFolder: string): 
     supervisor,
     places: [],
     controlAddress: control.address,
-    consoleUrl: `http://${listen}/`,
+    consoleUrl: consoleAddress(`http://${listen}`, consoleToken),
+    consoleToken,
     ready,
     stop,
   }

@@ -4,7 +4,7 @@ import type { DemoServer } from './demo-server.ts'
 
 /** Starts Agora's wall, and resolves with its address. It finds the workers and gateways by itself, so it can start first. */
 export function startWall(
-  { supervisor, places, controlAddress, consoleUrl }: DemoServer,
+  { supervisor, places, controlAddress, consoleUrl, consoleToken }: DemoServer,
   agents: number,
 ): Promise<string> {
   return new Promise((resolve, reject) => {
@@ -15,6 +15,7 @@ export function startWall(
       kind: 'wall',
       script: agoraScript('wall'),
       args: [...sources, '--control', controlAddress, '--agents', String(agents)],
+      env: { ALTHING_CONSOLE_TOKEN: consoleToken },
       onLine: (line) => resolve((JSON.parse(line) as { url: string }).url),
     })
     void supervisor

@@ -45,7 +45,7 @@ async function dev(options: Typed<typeof takes>): Promise<void> {
     '--etcd': doors.etcd,
     '--zookeeper': doors.zookeeper,
   }
-  const server = await namingOptions(flags, () =>
+  const { server, consoleUrl } = await namingOptions(flags, () =>
     startNotedNode({
       id: 1,
       members: [{ id: 1, address }],
@@ -62,13 +62,13 @@ async function dev(options: Typed<typeof takes>): Promise<void> {
   await replayed(world, server)
   const url = `althing://${address}`
   if (options.json === true)
-    process.stdout.write(`${JSON.stringify({ url, console: `http://${http}/`, ...doors })}\n`)
+    process.stdout.write(`${JSON.stringify({ url, console: consoleUrl, ...doors })}\n`)
   else {
     const target = options.data === defaultData ? '' : ` --url ${url}`
     process.stdout.write(
       [
         `Store     ${url}`,
-        `Console   http://${http}/`,
+        `Console   ${consoleUrl}`,
         `Try       npx althing put hello world${target}`,
         ...doorLines([doors]),
         `Press Ctrl-C to stop. The data stays in ${options.data}.`,

@@ -1,11 +1,11 @@
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { checkLocation } from '../../core/contracts/location.ts'
 import { LinkDelays } from '../../cluster/serving/link-delays.ts'
-import type { NodeServer, NodeServerOptions } from '../../server/node-server.ts'
+import type { NodeServerOptions } from '../../server/node-server.ts'
 import { namingOptions } from '../address-options.ts'
 import { durationMs, certificateFiles } from '../arguments.ts'
 import type { Typed } from '../command-form.ts'
-import { startNotedNode } from './noted-node.ts'
+import { type NotedNode, startNotedNode } from './noted-node.ts'
 import { securityForm, securityFrom } from '../access/security-arguments.ts'
 import { storeForm, storeFrom } from '../store/store-arguments.ts'
 
@@ -82,10 +82,10 @@ export async function runNodeServer(
   }
   const starting = namingOptions(addresses, () => startNotedNode(serverOptions))
   stopOnSigterm(starting, drainMs)
-  const server = await starting
+  const { server, consoleUrl } = await starting
   const { node } = server
   process.stdout.write(
-    `${JSON.stringify({ event: 'listening', id: node.id, address: node.address, http: server.httpAddress, dns: server.dnsAddress, ...server.doorAddresses })}\n`,
+    `${JSON.stringify({ event: 'listening', id: node.id, address: node.address, http: server.httpAddress, console: consoleUrl, dns: server.dnsAddress, ...server.doorAddresses })}\n`,
   )
   process.once('SIGINT', () => void server.close())
   const failure = await node.closed
@@ -113,8 +113,8 @@ function delaysFrom({ delays, region }: Typed<typeof nodeForm>): LinkDelays | un
 }
 
 /** A node votes and serves before its HTTP face is up, so it listens from the start. Until then, a second signal kills it. */
-function stopOnSigterm(starting: Promise<NodeServer>, drainMs: number): void {
-  const drain = (server: NodeServer): void => {
+function stopOnSigterm(starting: Promise<NotedNode>, drainMs: number): void {
+  const drain = ({ server }: NotedNode): void => {
     const stop = (): void => void server.close()
     process.once('SIGTERM', stop)
     server.node.drain(drainMs).then(stop, stop)

@@ -24,7 +24,7 @@ export interface Visitor {
 }
 
 export interface ConsoleAccess {
-  /** Nobody signs in, so requests must name this machine as their host. */
+  /** Some routes need no sign-in, so requests must name this machine as their host. */
   readonly isOpen: boolean
   /** Throws for a request that must be refused. */
   identify(asked: AskedRoute): Visitor
@@ -75,6 +75,7 @@ export class ConsoleGuard implements RouteGuard {
       store: this.#parts.store,
       sharded: this.#sharded,
       service: this.#service,
+      isReader: visitor.isReadOnly,
       revoked: this.#closing.signal,
       hold: () => release,
     }

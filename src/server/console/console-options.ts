@@ -4,7 +4,7 @@ import type { Althing } from '../../blocks/althing.ts'
 export interface ConsoleOptions {
   /** The result of `open()`. The console uses its connections and permissions, and closes with it. */
   readonly althing: Althing
-  /** Refuses every request that would change something. Default: false. */
+  /** Refuses every request that would change something, and masks credentials in all answers. Default: false. */
   readonly readOnly?: boolean
   /**
    * Evaluates alert rules, and records their state in the store. If several consoles run, one does it at a time.
@@ -13,7 +13,7 @@ export interface ConsoleOptions {
   readonly alerts?: boolean
 }
 
-/** `true` allows everything, and `'read-only'` allows reads. Any other value refuses the request. */
+/** `true` allows everything, and `'read-only'` allows reads, with credentials masked. Any other value refuses the request. */
 export type ConsolePermission = boolean | 'read-only' | undefined
 
 /** Options for a console inside your application. `Native` is the framework's request, or Hono's context. */
@@ -39,7 +39,7 @@ export interface ServeConsoleOptions extends ConsoleOptions {
   readonly listen?: string
   /**
    * The token that callers must present: at least 16 printable ASCII characters, without spaces. Required unless
-   * `listen` is a loopback address.
+   * `listen` is a loopback address. Default: a generated one, which is part of the console's `url`.
    */
   readonly token?: string
   /** Serves HTTPS with these PEM files, which are reloaded when they change. Default: plain HTTP. */

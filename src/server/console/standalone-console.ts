@@ -1,9 +1,14 @@
-import { hashOf, tokenMatches } from '../../cluster/access/token.ts'
 import type { OpenedStore } from '../../core/block/opened-store.ts'
 import { isLoopback, parseAddress } from '../../core/contracts/address.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import { HttpListener } from '../http-listener.ts'
-import { credentialsIn } from '../http/access/http-access.ts'
+import {
+  checkConsoleToken,
+  consoleAddress,
+  missingConsoleToken,
+  newConsoleToken,
+} from '../http/access/console-token.ts'
+import { presentsToken } from '../http/access/http-access.ts'
 import { loginRoutes } from '../http/access/login-routes.ts'
 import { LoginSessions } from '../http/access/login-sessions.ts'
 import { admittedListener, apiListenerLimits } from '../http/http-admission.ts'
@@ -16,14 +21,11 @@ const usualAddress = '127.0.0.1:7500'
 
 /** Throws `invalid-argument`. `hint` says how to set the token. */
 export function checkToken(token: string | undefined, listen: string | undefined, hint: string): void {
-  const refuse = (message: string) => refusal('invalid-argument', message, { field: 'token' })
   parseAddress(listen ?? usualAddress, 'listen')
-  if (token === undefined && !isLoopback(listen ?? usualAddress))
-    throw refuse(`other machines can reach ${listen}, so the console needs a token: ${hint}`)
-  if (token !== undefined && !(typeof token === 'string' && /^[!-~]{16,}$/.test(token)))
-    throw refuse(
-      'the token must be at least 16 printable ASCII characters without spaces; try `openssl rand -hex 24`',
-    )
+  if (token !== undefined) return checkConsoleToken(token)
+  if (isLoopback(listen ?? usualAddress)) return
+  const message = `other machines can reach ${listen}, so the console needs a token: ${hint}`
+  throw refusal('invalid-argument', message, { field: 'token' })
 }
 
 /** Starts a console on its own port. */
@@ -37,7 +39,8 @@ export async function listenAlone(
   const { host: hostname, port } = parseAddress(listen, 'listen')
   // Cookies ignore ports, so consoles on one host need different cookie names.
   const logins = new LoginSessions(world, port || world.random.integer(1e5, 1e9), tls !== undefined)
-  const access = tokenAccess(token, logins, readOnly)
+  const generated = newConsoleToken(world)
+  const access = tokenAccess(token ?? generated, token === undefined, logins, readOnly)
   const moreRoutes = loginRoutes(
     () => logins,
     () => ({ user: access.isOpen ? '' : 'operator', accessControl: !access.isOpen }),
@@ -58,30 +61,29 @@ export async function listenAlone(
       .close()
       .then(() => app.close())
       .finally(() => opened.attached.delete(server)))
-  const url = `${tls === undefined ? 'http' : 'https'}://${listener.address}/`
+  const origin = `${tls === undefined ? 'http' : 'https'}://${listener.address}`
+  const url = consoleAddress(origin, token === undefined ? generated : undefined)
   const server = { url, close, [Symbol.asyncDispose]: close }
   opened.attached.add(server)
   return server
 }
 
-function tokenAccess(token: string | undefined, logins: LoginSessions, isReadOnly: boolean): ConsoleAccess {
-  if (token === undefined)
-    return { isOpen: true, identify: () => ({ name: '', isReadOnly, isAmbient: false }) }
-  const hash = hashOf(token)
+/** A generated token changes at each start, so probes and exporters cannot know it. */
+function tokenAccess(
+  token: string,
+  isGenerated: boolean,
+  logins: LoginSessions,
+  isReadOnly: boolean,
+): ConsoleAccess {
   return {
-    isOpen: false,
-    identify: ({ request }) => {
-      const header = request.headers.get('authorization')
-      const isAmbient = header === null
-      const isKnown = isAmbient
-        ? logins.principal(request) !== undefined
-        : tokenMatches(credentialsIn(header).token ?? '', hash)
-      if (!isKnown)
-        throw refusal(
-          'unauthenticated',
-          "send the console's token in the header `Authorization: Bearer TOKEN`",
-        )
-      return { name: '', isReadOnly, isAmbient }
+    isOpen: isGenerated,
+    identify: (asked) => {
+      const { request, route } = asked
+      if (presentsToken(asked, token) || (isGenerated && route.needsNoToken === true))
+        return { name: '', isReadOnly, isAmbient: false }
+      if (request.headers.has('authorization') || logins.principal(request) === undefined)
+        throw missingConsoleToken()
+      return { name: '', isReadOnly, isAmbient: true }
     },
   }
 }

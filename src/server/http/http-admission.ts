@@ -2,6 +2,7 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import { getRequestListener } from '@hono/node-server'
 import { type Pass, RequestGate } from '../../core/admission/request-gate.ts'
 import type { World } from '../../core/contracts/world.ts'
+import { takingAddressTokens } from './access/console-token.ts'
 import { Refusals } from './refusals.ts'
 import type { Route } from './route.ts'
 
@@ -56,8 +57,10 @@ export function admittedListener(
     // A malformed request never reaches `fetch`.
     await serve(incoming, outgoing).finally(() => leave(outgoing))
   }
-  return (incoming, outgoing) =>
-    void (exempt.test(`${incoming.method} ${incoming.url}`) ? serve : admit)(incoming, outgoing)
+  return takingAddressTokens(
+    (incoming, outgoing) =>
+      void (exempt.test(`${incoming.method} ${incoming.url}`) ? serve : admit)(incoming, outgoing),
+  )
 }
 
 /** Renewals, health reports, and the calls that an operator needs during overload. */

@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http'
 import { type Context, Hono, type MiddlewareHandler } from 'hono'
 import { exactJson } from '../../core/base/exact-json.ts'
+import { maskedPath, maskedValue } from '../../core/base/masking.ts'
 import { formatAddress, hostOf } from '../../core/contracts/address.ts'
 import { AlthingError, asAlthingError, withOutcome, refusal } from '../../core/contracts/errors.ts'
 import { beginServed, endHttp } from '../../core/contracts/http-tracing.ts'
@@ -9,6 +10,7 @@ import type { World } from '../../core/contracts/world.ts'
 import type { Plain } from '../../cluster/operating/operator-calls.ts'
 import { declaredOperations } from '../declared-operations.ts'
 import { currentCaller, runFor } from './access/caller-context.ts'
+import { addressTokenOf } from './access/console-token.ts'
 import type { ConsoleFiles } from './console-files.ts'
 import { docsPage } from './docs-page.ts'
 import type { HttpContext, StoreContext } from './http-context.ts'
@@ -128,7 +130,10 @@ export function createHttpApp(http: AppContext, routes: readonly Route[], option
   app.onError((error, context) => {
     const failure = asAlthingError(error)
     if (failure.code === 'internal')
-      http.world.logger.log('error', 'an HTTP request failed unexpectedly', { path: context.req.path, error })
+      http.world.logger.log('error', 'an HTTP request failed unexpectedly', {
+        path: maskedPath(context.req.path),
+        error,
+      })
     return errorReply(context, failure)
   })
   return app
@@ -179,10 +184,14 @@ async function serve(
     route,
     changesState,
     remoteAddress,
+    addressToken: addressTokenOf(incomingOf(context)),
   })
   try {
     const input = await readInput(route, context)
-    const work = async (): Promise<unknown> => runFor(caller, () => route.handle(input))
+    const work = async (): Promise<unknown> => {
+      const answer = await runFor(caller, () => route.handle(input))
+      return caller.isReader ? maskedValue(answer) : answer
+    }
     const isAudited = route.isAudited ?? (route.access === 'operator' && changesState)
     if (!isAudited) return await work()
     const argument = { ...input.params, ...input.query, ...(input.body as object | undefined) }

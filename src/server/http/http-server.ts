@@ -47,6 +47,8 @@ export interface HttpServerOptions {
   readonly tls?: HttpTls
   /** Serves other machines although access control may be off, and without TLS where `tls` is absent. */
   readonly isHttpInsecure?: boolean
+  /** Callers must present it while access control is off. */
+  readonly consoleToken?: string | undefined
   readonly services?: readonly BackgroundService[]
   metrics(blocks: BlockGauges, accept?: string): ReturnType<HttpContext['metrics']>
   /** Present values of metrics of this node; absent: it judges by no rules of alerts. */
@@ -124,6 +126,7 @@ export async function httpContext(options: HttpServerOptions): Promise<HttpConte
     stores,
     logins: new LoginSessions(world, node.id, options.tls !== undefined),
     reach: reachOf(options),
+    consoleToken: options.consoleToken,
   })
   const members = () => node.members
   const shared = {

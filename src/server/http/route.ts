@@ -52,6 +52,8 @@ export interface Route {
   readonly isRead?: boolean
   /** Asked by machines all the time: it is not traced. */
   readonly isQuiet?: boolean
+  /** For probes and exporters, and shows no application data. A console whose token was generated serves it to anyone. */
+  readonly needsNoToken?: boolean
   /** Each call leaves its lines in the audit log, as every change by an `operator` route does. */
   readonly isAudited?: boolean
   /** Who may ask for it, while access control is on (default `'caller'`). */

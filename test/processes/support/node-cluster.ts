@@ -83,6 +83,11 @@ export class ClusterMember {
     return this.#isPaused
   }
 
+  /** The address of its console and HTTP API, with the token that it has generated. */
+  get consoleUrl(): string {
+    return `http://${this.http}/t/${readFileSync(join(this.dataFolder, 'console.token'), 'utf8').trim()}/`
+  }
+
   /** Where the log and the snapshots lie. */
   get storeFolder(): string {
     return join(this.dataFolder, 'store')

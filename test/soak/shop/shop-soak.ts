@@ -40,7 +40,7 @@ export async function shopSoak(options: ShopSoakOptions): Promise<ShopReport> {
     member.start(member.id === 1 ? probed : {})
   }
   await cluster.ready()
-  options.report?.(`store ${cluster.url}, console http://${cluster.member(1).http}/`)
+  options.report?.(`store ${cluster.url}, console ${cluster.member(1).consoleUrl}`)
   return await new ShopSoak(cluster, options).run()
 }
 

@@ -18,6 +18,8 @@ export interface ClusterWatchOptions {
   readonly nodes: readonly string[]
   /** Answers for discovery where there are no nodes. */
   readonly console?: string | undefined
+  /** Of the nodes' consoles, or of `console`. */
+  readonly token?: string | undefined
   /** The workers' name in discovery. */
   readonly service: string
 }
@@ -158,7 +160,9 @@ export class ClusterWatch {
   }
 
   async #discover(service: string): Promise<readonly Instance[] | undefined> {
-    const path = `/api/v1/services/${encodeURIComponent(service)}`
+    const { token } = this.#options
+    const root = token === undefined ? '' : `/t/${encodeURIComponent(token)}`
+    const path = `${root}/api/v1/services/${encodeURIComponent(service)}`
     return (await jsonAt<{ instances: Instance[] }>(this.#answering[0] ?? this.#options.console, path))
       ?.instances
   }

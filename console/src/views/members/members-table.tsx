@@ -1,6 +1,7 @@
 import type { ClusterMember, ClusterReply, NodeStatus } from '../../api/types.ts'
 import { isIsolated, isVoter, lagOf, leaderOf } from '../../live/cluster-health.ts'
 import { httpAddresses, selfId } from '../../live/live-state.ts'
+import { memberRoot } from '../../site.ts'
 import { Badge, Label, type Tone } from '../../parts/badge.tsx'
 import { LagBar } from '../../parts/lag-bar.tsx'
 import { Panel } from '../../parts/panel.tsx'
@@ -82,7 +83,7 @@ function MemberName({ id }: { readonly id: number }) {
     )
   if (address === undefined) return <span class="member-name">{name}</span>
   return (
-    <a class="member-name" href={`//${address}/`} title={t('member.open')}>
+    <a class="member-name" href={`//${address}${memberRoot}`} title={t('member.open')}>
       {name}
     </a>
   )

@@ -11,7 +11,7 @@ import { t as searchText } from '../search/text.ts'
 import { formatMoment } from '../../text/format.ts'
 import { locale } from '../../text/language.ts'
 import { StateBadge } from './queue-badges.tsx'
-import { QueueDialog, type QueueOrder } from './queue-dialog.tsx'
+import { isAllowed, QueueDialog, type QueueOrder } from './queue-dialog.tsx'
 import { addressOf } from './queue-place.ts'
 import { t } from './text.ts'
 
@@ -35,7 +35,7 @@ export function JobView({ queue, id }: { readonly queue: string; readonly id: st
         {job ? (
           <>
             <StateBadge state={job.state} />
-            <Orders job={job} onOrder={setOrder} />
+            <Orders queue={queue} job={job} onOrder={setOrder} />
           </>
         ) : null}
       </div>
@@ -50,9 +50,11 @@ export function JobView({ queue, id }: { readonly queue: string; readonly id: st
 }
 
 function Orders({
+  queue,
   job: { id, state, data },
   onOrder,
 }: {
+  readonly queue: string
   readonly job: JobDetails
   readonly onOrder: (order: QueueOrder) => void
 }) {
@@ -60,16 +62,18 @@ function Orders({
   const kinds = state === 'dead' ? (['replay', 'edit', 'purge'] as const) : (['cancel'] as const)
   return (
     <span class="actions button-row">
-      {kinds.map((kind) => (
-        <button
-          key={kind}
-          class={`button ${kind === 'purge' || kind === 'cancel' ? 'danger' : ''}`}
-          type="button"
-          onClick={() => onOrder({ kind, id, data })}
-        >
-          {t(kind)}
-        </button>
-      ))}
+      {kinds
+        .filter((kind) => isAllowed(queue, kind))
+        .map((kind) => (
+          <button
+            key={kind}
+            class={`button ${kind === 'purge' || kind === 'cancel' ? 'danger' : ''}`}
+            type="button"
+            onClick={() => onOrder({ kind, id, data })}
+          >
+            {t(kind)}
+          </button>
+        ))}
     </span>
   )
 }

@@ -1,4 +1,5 @@
 import { useEffect, useState } from 'preact/hooks'
+import { ownerOf } from '../../../../src/core/contracts/own-names.ts'
 import { blocks } from '../../api/blocks.ts'
 import type { JobState } from '../../api/types.ts'
 import { Dialog } from '../../parts/dialog.tsx'
@@ -26,6 +27,16 @@ interface Matches {
 }
 
 const shownIdsMax = 10
+
+/** The server refuses to cancel, change or delete the jobs of Althing's own queues. */
+export function isAllowed(queue: string, kind: QueueOrder['kind']): boolean {
+  const owner = ownerOf('queue', queue)
+  return (
+    owner === undefined ||
+    kind.startsWith('replay') ||
+    (owner.block === 'endings' && kind.startsWith('purge'))
+  )
+}
 
 /** Asks before an order is given. One for many jobs names their number. */
 export function QueueDialog({

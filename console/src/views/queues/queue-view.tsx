@@ -8,7 +8,7 @@ import { formatCount } from '../../text/format.ts'
 import { locale } from '../../text/language.ts'
 import { JobTable } from './job-table.tsx'
 import { QueueMarks } from './queue-badges.tsx'
-import { type QueueOrder, QueueDialog } from './queue-dialog.tsx'
+import { isAllowed, type QueueOrder, QueueDialog } from './queue-dialog.tsx'
 import { t } from './text.ts'
 
 const states = ['open', 'waiting', 'delayed', 'active', 'retrying', 'dead', 'completed', 'cancelled'] as const
@@ -43,7 +43,7 @@ export function QueueView({ name }: { readonly name: string }) {
           value={text}
           onInput={(event) => setText(event.currentTarget.value)}
         />
-        <Orders state={chosen} onOrder={(kind) => setOrder({ kind, state: chosen, contains })} />
+        <Orders name={name} state={chosen} onOrder={(kind) => setOrder({ kind, state: chosen, contains })} />
       </div>
       {queue === undefined ? null : (
         <JobTable key={`${state} ${contains} ${changes}`} name={name} state={chosen} contains={contains} />
@@ -100,9 +100,11 @@ function QueueHead({
 
 /** What can be done with all jobs that are shown, and with those on further pages. */
 function Orders({
+  name,
   state,
   onOrder,
 }: {
+  readonly name: string
   readonly state: JobState | undefined
   readonly onOrder: (kind: 'replayAll' | 'purgeAll' | 'cancelAll') => void
 }) {
@@ -110,16 +112,18 @@ function Orders({
   const kinds = state === 'dead' ? (['replayAll', 'purgeAll'] as const) : (['cancelAll'] as const)
   return (
     <span class="button-row">
-      {kinds.map((kind) => (
-        <button
-          key={kind}
-          class={`button ${kind === 'replayAll' ? '' : 'danger'}`}
-          type="button"
-          onClick={() => onOrder(kind)}
-        >
-          {t(kind)}
-        </button>
-      ))}
+      {kinds
+        .filter((kind) => isAllowed(name, kind))
+        .map((kind) => (
+          <button
+            key={kind}
+            class={`button ${kind === 'replayAll' ? '' : 'danger'}`}
+            type="button"
+            onClick={() => onOrder(kind)}
+          >
+            {t(kind)}
+          </button>
+        ))}
     </span>
   )
 }

@@ -48,6 +48,7 @@ function otlpRoutes({ node }: StoreContext): Route[] {
     jsonRoute({
       at: 'POST /api/v1/latency/counts',
       id: 'sendCounts',
+      needsNoToken: true,
       isQuiet: true,
       tag: 'traces',
       summary: 'Ingest the requests, jobs, workflows and actor calls that a process has counted',
@@ -58,6 +59,7 @@ function otlpRoutes({ node }: StoreContext): Route[] {
     jsonRoute({
       at: 'POST /api/v1/traces/chosen',
       id: 'chooseTraces',
+      needsNoToken: true,
       isQuiet: true,
       tag: 'traces',
       summary: 'Report the trace ids that a process has sampled, and fetch those that others have sampled',
@@ -92,6 +94,7 @@ function otlpRoute(node: StoreContext['node'], { call, refused, ...route }: Otlp
   ]
   return bytesRoute({
     ...route,
+    needsNoToken: true,
     isQuiet: true,
     description:
       'Accepts protocol buffers or JSON, according to Content-Type, optionally compressed with gzip.',

@@ -24,6 +24,8 @@ export interface HttpCaller {
   readonly store: Store
   readonly sharded: ShardedStores
   readonly service: ServiceOfCaller
+  /** May read everything, and change nothing. Credentials are masked in its answers, or it could act with them. */
+  readonly isReader: boolean
   /** Fires, with the reason, when the caller may ask for this route no more. */
   readonly revoked: AbortSignal
   /** For an answer that goes on after the route has returned. Returns what lets go; it may be called more than once. */
@@ -35,6 +37,10 @@ const callers = keptStorage<HttpCaller>()
 /** Whatever `work` does, and starts, is done for this caller. */
 export function runFor<T>(caller: HttpCaller, work: () => T): T {
   return callers.run(caller, work)
+}
+
+export function isForReader(): boolean {
+  return callers.getStore()?.isReader === true
 }
 
 /** Throws `internal` outside of a request: nothing is done for nobody. */

@@ -72,6 +72,43 @@ const basic = (user: string, password: string): Record<string, string> => ({
   authorization: `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`,
 })
 
+describe('the HTTP API with a console token', () => {
+  const consoleToken = 'the-token-of-the-console'
+
+  test('needs it for all but probes, in the address, as a bearer token or by signing in', async () => {
+    await using bed = await openHttpTestBed({ consoleToken })
+    const statusOf = async (path: string, init?: RequestInit) => (await bed.fetch(path, init)).status
+    const headers = { authorization: `Bearer ${consoleToken}` }
+    for (const path of ['/health', '/ready', '/metrics', '/api/v1/status'])
+      expect(await statusOf(path)).toBe(200)
+    for (const path of ['/api/v1/kv', '/api/v1/live', '/api/v1/traces', '/t/another-token/api/v1/kv'])
+      expect(await statusOf(path)).toBe(401)
+    expect(await statusOf('/api/v1/login', { method: 'POST', headers: basic('any', 'body') })).toBe(401)
+    expect(await statusOf(`/t/${consoleToken}/api/v1/kv/a`, put('1'))).toBe(200)
+    const login = await bed.fetch('/api/v1/login', { method: 'POST', headers })
+    const cookie = login.headers.get('set-cookie')?.split(';')[0] ?? ''
+    expect(await statusOf('/api/v1/kv/a', { headers: { cookie } })).toBe(200)
+  })
+
+  test('ignores it once access control is on, and masks credentials for a user who may only read', async () => {
+    await using guarded = await openGuarded({ consoleToken })
+    const { bed, root, ask, operate } = guarded
+    expect(await ask(`/t/${consoleToken}/api/v1/kv`)).toEqual([401, 'unauthenticated'])
+    expect(await ask('/api/v1/kv', consoleToken)).toEqual([401, 'unauthenticated'])
+    await operate('access.role.add', { name: 'viewer' })
+    await operate('access.role.grant', { name: 'viewer', grant: { key: '', end: null, rights: ['read'] } })
+    await operate('access.user.add', { name: 'ann', roles: ['viewer'] })
+    const { token: viewer } = await operate('access.token.create', { user: 'ann' })
+    await ask(`/t/${consoleToken}/api/v1/kv/app%2Fdb`, root, put('postgres://app:sesame@db/shop'))
+    const valueFor = async (token = '') =>
+      (
+        await bed.fetch('/api/v1/kv/app%2Fdb?raw=true', { headers: { authorization: `Bearer ${token}` } })
+      ).text()
+    expect(await valueFor(viewer)).toBe('postgres://***@db/shop')
+    expect(await valueFor(guarded.app.token)).toBe('postgres://app:sesame@db/shop')
+  })
+})
+
 describe('the HTTP API with access control on', () => {
   test('serves topics by the rights of each caller, and tells their lag as metrics', async () => {
     await using guarded = await openGuarded()

@@ -1,12 +1,14 @@
 import type { AccessControl, Credentials } from '../../../cluster/access/access-control.ts'
 import type { PrincipalRef } from '../../../cluster/access/principal.ts'
 import { authorizeCommand, authorizeRead, needAny } from '../../../cluster/access/requirements.ts'
+import { equalSecrets } from '../../../cluster/access/token.ts'
 import { hostOf } from '../../../core/contracts/address.ts'
 import { AlthingError, asAlthingError, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { RangeRequest, TxnRequest } from '../../../core/contracts/store.ts'
 import { clientRange } from '../../../core/model/system-keys.ts'
 import type { HttpCaller } from './caller-context.ts'
 import type { CallerStores } from './caller-stores.ts'
+import { missingConsoleToken } from './console-token.ts'
 import type { LoginSessions } from './login-sessions.ts'
 import { type Route, type RouteAccess, takesStream } from '../route.ts'
 import { auditedOperation } from '../../../cluster/operating/audited-operation.ts'
@@ -20,15 +22,19 @@ export interface HttpAccessOptions {
   readonly logins: LoginSessions
   /** `'local'`: only this machine reaches the address. `'protected'`: others do too, so nothing is served without access control. `'open'`: others do, and that is wanted. */
   readonly reach: HttpReach
+  /** Callers must present it while access control is off. Absent: they need nothing. */
+  readonly consoleToken?: string | undefined
 }
 
 /** One request, as far as access is concerned. */
 export interface AskedRoute {
   readonly request: Request
-  readonly route: Pick<Route, 'access' | 'id' | 'body' | 'path'>
+  readonly route: Pick<Route, 'access' | 'id' | 'body' | 'path' | 'needsNoToken'>
   readonly changesState: boolean
   /** `host:port` */
   readonly remoteAddress: string
+  /** The console's token, if the path began with it. */
+  readonly addressToken?: string | undefined
 }
 
 /** A request whose caller may make it. */
@@ -61,6 +67,7 @@ export class HttpAccess implements RouteGuard {
   readonly #stores: CallerStores
   readonly #needsAccessControl: boolean
   readonly #isOpenToOthers: boolean
+  readonly #consoleToken: string | undefined
 
   constructor(options: HttpAccessOptions) {
     this.control = options.control
@@ -68,6 +75,7 @@ export class HttpAccess implements RouteGuard {
     this.#stores = options.stores
     this.#needsAccessControl = options.reach === 'protected'
     this.#isOpenToOthers = options.reach === 'open'
+    this.#consoleToken = options.consoleToken
   }
 
   /** Callers have to sign in, or somebody has said that they need not, although other machines can reach the address. */
@@ -106,7 +114,15 @@ export class HttpAccess implements RouteGuard {
       return once(letGo)
     }
     return {
-      caller: { principal, store, sharded, service, revoked: revoked.signal, hold },
+      caller: {
+        principal,
+        store,
+        sharded,
+        service,
+        isReader: this.#isReader(principal),
+        revoked: revoked.signal,
+        hold,
+      },
       name,
       release: once(letGo),
     }
@@ -141,11 +157,17 @@ export class HttpAccess implements RouteGuard {
         'access control is off, and this address can be reached from other machines: switch it on (`althing access enable`), or start the node with --http-insecure',
       )
     }
+    const token = this.#consoleToken
+    if (token !== undefined && !this.control.isEnabled && presentsToken(asked, token))
+      return { principal: await this.control.authenticate({}, { remoteAddress }), isByCookie: false }
     const header = request.headers.get('authorization')
     const byCookie = header === null ? this.logins.principal(request) : undefined
     if (byCookie === undefined) {
       const credentials = header === null ? {} : credentialsIn(header)
-      return { principal: await this.control.authenticate(credentials, { remoteAddress }), isByCookie: false }
+      const principal = await this.control.authenticate(credentials, { remoteAddress })
+      const isStranger = principal[0] === 'anonymous' && !this.control.isEnabled
+      if (isStranger && token !== undefined && asked.route.needsNoToken !== true) throw missingConsoleToken()
+      return { principal, isByCookie: false }
     }
     // A browser sends the cookie by itself, whoever made it send the request.
     if (changesState && request.headers.get(pageHeader) === null) {
@@ -155,6 +177,13 @@ export class HttpAccess implements RouteGuard {
       )
     }
     return { principal: byCookie, isByCookie: true }
+  }
+
+  #isReader(ref: PrincipalRef): boolean {
+    const principal = this.control.principal(ref)
+    if (!this.control.isEnabled || principal.isNode) return false
+    const rights = principal.rightsIn(undefined)
+    return !rights.has('write') && !rights.has('admin') && rights.covers('read', { key: '', end: null })
   }
 
   #authorize(ref: PrincipalRef, access: RouteAccess, { route, remoteAddress }: AskedRoute): string {
@@ -231,8 +260,14 @@ function once(work: () => void): () => void {
   }
 }
 
+/** Whether the request has the console's token, in its address or as a bearer token. */
+export function presentsToken({ request, addressToken }: AskedRoute, token: string): boolean {
+  const bearer = /^\s*bearer\s+(\S+)/i.exec(request.headers.get('authorization') ?? '')?.[1]
+  return [addressToken, bearer].some((given) => given !== undefined && equalSecrets(given, token))
+}
+
 /** Throws `unauthenticated`. */
-export function credentialsIn(header: string): Credentials {
+function credentialsIn(header: string): Credentials {
   const [scheme = '', value = ''] = header.trim().split(/\s+/, 2)
   if (scheme.toLowerCase() === 'bearer') return { token: value }
   if (scheme.toLowerCase() === 'basic') {

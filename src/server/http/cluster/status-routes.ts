@@ -8,6 +8,7 @@ export function statusRoutes(http: HttpContext): Route[] {
     plainRoute({
       at: 'GET /api/v1/status',
       id: 'getStatus',
+      needsNoToken: true,
       tag: 'cluster',
       summary: 'Returns the status of this node',
       answer: { json: answers.nodeStatus },

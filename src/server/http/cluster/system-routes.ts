@@ -50,6 +50,7 @@ export function metricsRoute(http: Pick<HttpContext, 'metrics'>): Route {
   return plainRoute({
     at: 'GET /metrics',
     id: 'getMetrics',
+    needsNoToken: true,
     isQuiet: true,
     tag: 'system',
     summary: 'Returns metrics in the Prometheus text format, or as OpenMetrics if `Accept` requests it',

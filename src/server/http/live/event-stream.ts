@@ -1,5 +1,6 @@
 import type { Context } from 'hono'
 import { streamSSE } from 'hono/streaming'
+import { maskedValue } from '../../../core/base/masking.ts'
 import { asAlthingError } from '../../../core/contracts/errors.ts'
 import { currentCaller } from '../access/caller-context.ts'
 import { heartbeats } from './heartbeats.ts'
@@ -8,6 +9,7 @@ import type { StoreContext } from '../http-context.ts'
 /** One event of a stream. */
 export interface EventMessage {
   readonly event: string
+  /** JSON. */
   readonly data: string
   readonly id?: string
 }
@@ -22,7 +24,7 @@ export function eventStream(
   messages: (ended: AbortSignal) => AsyncIterable<EventMessage>,
 ): Response {
   const free = http.streams.take()
-  const { revoked, hold } = currentCaller()
+  const { revoked, hold, isReader } = currentCaller()
   const letGo = hold()
   return streamSSE(context, async (stream) => {
     const ended = new AbortController()
@@ -34,7 +36,8 @@ export function eventStream(
     try {
       let failure: unknown
       try {
-        for await (const message of messages(ended.signal)) await stream.writeSSE(message)
+        for await (const message of messages(ended.signal))
+          await stream.writeSSE(isReader ? masked(message) : message)
       } catch (error) {
         failure = error
       }
@@ -49,4 +52,8 @@ export function eventStream(
       letGo()
     }
   })
+}
+
+function masked(message: EventMessage): EventMessage {
+  return { ...message, data: JSON.stringify(maskedValue(JSON.parse(message.data))) }
 }

@@ -3,6 +3,8 @@ import type { Sent } from '../../../core/block/operation.ts'
 import type { item } from '../answers.ts'
 import { textFromByteString, textFromBytes } from '../../../core/base/bytes.ts'
 import type { ByteString } from '../../../core/base/bytes.ts'
+import { mask, maskedValue } from '../../../core/base/masking.ts'
+import { isForReader } from '../access/caller-context.ts'
 import type { KeyValue } from '../../../core/contracts/store.ts'
 
 /** A key and its value as JSON: text where the bytes are UTF-8, base64 where they are not. */
@@ -12,12 +14,19 @@ export function keyValueView(kv: KeyValue, withValue = true): KeyValueView {
   const { createRevision, modRevision, version, lease } = kv
   return {
     ...keyView(kv.key),
-    ...(withValue ? valueView(kv.value) : {}),
+    ...(withValue ? valueView(shownValue(kv)) : {}),
     createRevision,
     modRevision,
     version,
     lease,
   }
+}
+
+/** A reader gets no values of Althing's own keys: they hold tokens, webhooks and the secrets of hosts, in any encoding. */
+export function shownValue({ key, value }: KeyValue): Uint8Array {
+  if (!isForReader()) return value
+  if (key.startsWith('/althing/')) return Buffer.from(mask)
+  return Buffer.from(maskedValue({ key, value: Buffer.from(value).toString('latin1') }).value, 'latin1')
 }
 
 export function keyView(key: ByteString): Pick<KeyValueView, 'key' | 'keyBase64'> {

@@ -2,12 +2,13 @@ import type { Context } from 'hono'
 import { z } from 'zod'
 import { type ByteString, byteStringFromText } from '../../../core/base/bytes.ts'
 import { AlthingError } from '../../../core/contracts/errors.ts'
+import { refuseOwn } from '../../../core/contracts/own-names.ts'
 import type { KeyValue, RangeReply, RangeRequest } from '../../../core/contracts/store.ts'
 import { readsOwnCopy, storeLimits } from '../../../core/contracts/store.ts'
 import { flagField } from '../../../core/block/operation-fields.ts'
 import { deletedBy } from '../../../core/store/typed-store.ts'
 import { keyRange, prefixKeyRange } from './key-range.ts'
-import { keyValueView } from './key-value-view.ts'
+import { keyValueView, shownValue } from './key-value-view.ts'
 import * as answers from '../answers.ts'
 import { wholeField } from '../fields.ts'
 import type { StoreContext } from '../http-context.ts'
@@ -155,6 +156,7 @@ function putItem(http: StoreContext): Route {
     handle: async ({ params, query, body, signal, context }) => {
       const { key } = params
       const precondition = preconditionOf(key, query.ifRevision, context.req.raw.headers)
+      refuseOwn('key', key, 'write')
       const { lease } = query
       const put = { op: 'put', ...keyRange(key), value: body, lease } as const
       const reply = await onChosenStore(http, { query, signal, context }, (store, call) =>
@@ -179,6 +181,7 @@ function deleteItem(http: StoreContext): Route {
     handle: async ({ params, query, signal, context }) => {
       const { key } = params
       const precondition = preconditionOf(key, query.ifRevision, context.req.raw.headers)
+      refuseOwn('key', key, 'delete')
       const reply = await onChosenStore(http, { query, signal, context }, (store, call) =>
         store.txn({ compare: precondition.compare, then: [{ op: 'delete', ...keyRange(key) }] }, call),
       )
@@ -203,7 +206,7 @@ function range(http: StoreContext, asked: StoreRequest, request: RangeRequest): 
 
 /** The value may be anything, a page with scripts too: no browser may take it for one. */
 function rawReply(kv: KeyValue, context: Context): Response {
-  return context.body(Buffer.from(kv.value), 200, {
+  return context.body(Buffer.from(shownValue(kv)), 200, {
     'Content-Type': 'application/octet-stream',
     'Content-Disposition': 'attachment',
   })
