@@ -31,7 +31,9 @@ test('workflows are counted from the index, which each sweep repairs by one page
     await worker.close()
     expect(await countParked(raw, {})).toMatchObject([{ name: 'or/der', parked: 1 }])
     const copy = async (id: string, path: string) =>
-      await store.put(keys.open + path, (await store.get(`${keys.open}or%2Fder/${id}`))?.value)
+      await raw.txn({
+        then: [putJson(keys.open + path, (await store.get(`${keys.open}or%2Fder/${id}`))?.value)],
+      })
     for (let round = 0; round < 6; round++) await times(900, (i) => copy('healthy', `a/${round}.${i}`))
     const [quick, whole] = [
       await workflows.unfinished({ quick: true, limit: 3 }),

@@ -12,6 +12,7 @@ import { lateModule } from '../core/base/late-module.ts'
 import { invalidArgument, refusal } from '../core/contracts/errors.ts'
 import { durationArgument } from '../core/contracts/duration-argument.ts'
 import { warnOfNoEffect } from '../core/contracts/known-options.ts'
+import type { Log } from '../core/contracts/log.ts'
 import type { Store } from '../core/contracts/store.ts'
 import { keepingAlive, untilFired } from '../core/contracts/waiting.ts'
 import type { World } from '../core/contracts/world.ts'
@@ -22,6 +23,8 @@ import {
   assertGuarantees,
   type Guarantee,
   guarantees,
+  keyRequirements,
+  type Requirements,
   missingGuarantees,
   acceptedByEnvironment,
 } from '../core/block/guarantees.ts'
@@ -371,6 +374,7 @@ export class Althing {
   readonly #shifts: WorkCalls | undefined
   #closing: Promise<void> | undefined
   #isLeaving = false
+  #mayPut = false
 
   static {
     for (const name of Object.keys(blocks) as BlockName[])
@@ -397,7 +401,10 @@ export class Althing {
     const world = withMaxOutage(shifts ? { ...logging, isServerless: true, shifts } : logging, options)
     this.world = world
     followHealth(raw, world, base, options)
-    this.store = new TypedStore(raw, plainCodec, world.clock, world.timers)
+    this.store = new TypedStore(raw, plainCodec, world.clock, world.timers, () => {
+      if (!this.#mayPut) this.#require(keyRequirements)
+      this.#mayPut = true
+    })
     this.#parts = {
       store: raw,
       world,
@@ -411,7 +418,7 @@ export class Althing {
           ? undefined
           : async (machine) =>
               (await import('./compute/adapters/node-machine.ts')).openNodeMachine(world, machine),
-      openLog: pairedLog && (() => pairedLog.openLog()),
+      openLog: pairedLog && (async () => await durableLog(await pairedLog.openLog(), this.#parts)),
       openBlobs: pairedBlobs && (() => pairedBlobs.openBlobs()),
       openHome: (name) => this.#homes.open(name),
       topics: () => this.#block('topics') as Blocks['topics'],
@@ -441,7 +448,15 @@ export class Althing {
   }
 
   #make(service: (typeof blocks)[BlockName]): { close(): Promise<void> } {
-    const needs = service.needs()
+    this.#require(service.needs())
+    const made = detached(() => service.create(this.#parts))
+    if (this.#closing !== undefined) void made.close()
+    else this.#failures ??= new FailureReports(this.#parts)
+    return made
+  }
+
+  /** Throws `missing-guarantee`, or tells operators what this process has accepted. */
+  #require(needs: Requirements): void {
     assertGuarantees(this.raw, needs, this.#parts)
     const tell = ({ capabilities }: Store): void => {
       const missing = missingGuarantees(capabilities, needs)
@@ -456,10 +471,6 @@ export class Althing {
         stop?.()
         tell(this.raw)
       })
-    const made = detached(() => service.create(this.#parts))
-    if (this.#closing !== undefined) void made.close()
-    else this.#failures ??= new FailureReports(this.#parts)
-    return made
   }
 
   /**
@@ -609,6 +620,15 @@ export class Althing {
       ])
     }
   }
+}
+
+/** The blocks check only the store's guarantees. A store that can lose writes itself has had that check. */
+async function durableLog(log: Log, { store, accept }: BlockParts): Promise<Log> {
+  const isWeaker = log.capabilities.durability === 'memory' && store.capabilities.durability !== 'memory'
+  if (!isWeaker || accept?.includes('durable') === true) return log
+  await log.close()
+  const message = `the log at ${log.place} loses acknowledged messages in a crash; turn on its persistence, such as 'appendonly yes' on Redis, or accept the risk with accept: ['durable'] in open()`
+  throw refusal('missing-guarantee', message, { recipe: 'topic', missing: ['durable'] })
 }
 
 function followHealth(

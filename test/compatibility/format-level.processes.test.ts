@@ -87,7 +87,7 @@ describe.skipIf(postgresUnavailable() !== undefined)('on PostgreSQL', () => {
     await handle.signal('a', 'go', 1)
     expect(await handle.result('a')).toBe(1)
 
-    expect((await althingCommand(url, ['del', key])).code).toBe(0)
+    expect((await althingCommand(url, ['del', key, '--force'])).code).toBe(0)
     const rest = await althingCommand(url, ['upgrade'])
     expect([rest.code, rest.out]).toEqual([0, expect.stringContaining('format level 2 now')])
     expect(await levelOf(app)).toEqual({ level: 2 })

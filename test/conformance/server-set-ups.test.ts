@@ -46,9 +46,7 @@ describe.skipIf((etcdUnavailable() ?? natsUnavailable()) !== undefined)('etcd an
       discard: 'new',
     })
     await connection.close()
-    expect(await doctor(`${url}/ram?sync=always`)).toMatch(
-      /file storage.*can lose their acknowledged writes[^"]* lock/,
-    )
+    expect(await doctor(`${url}/ram?sync=always`)).toMatch(/file storage.*refuse to start[^".]* lock/)
     expect(await doctor(url)).toMatch(
       /sync_interval.*does not guarantee[^"]*'fencing'[^"]*refuse to start[^".]* lock/,
     )

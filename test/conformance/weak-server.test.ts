@@ -1,8 +1,9 @@
-import { open } from 'althing'
-import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest'
+import { open, type OpenOptions, textCodec } from 'althing'
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { runCommand } from '../../src/cli/command-run.test-support.ts'
 import type { Finding } from '../../src/server/diagnosis/finding.ts'
 import { RedisServer, redisUnavailable } from '../engines/servers/redis-server.ts'
+import { temporaryFolder } from '../engines/servers/server-process.ts'
 
 const accept = ['linearizable', 'durable', 'lease-survives-failover', 'fencing'] as const
 
@@ -21,16 +22,43 @@ describe.skipIf(redisUnavailable() !== undefined)('a Redis with default settings
     expect(() => [lenient.config, lenient.locks, lenient.ids]).not.toThrow()
   })
 
-  test.for(['files ls / --blobs memory:', 'files collect --blobs memory:', 'id new'])(
-    'runs `%s` with --accept or ALTHING_ACCEPT',
-    async (line) => {
-      expect((await run(line)).err).toContain(`ALTHING_ACCEPT=${accept.join()}`)
-      expect(await run(`${line} --accept ${accept.join()}`)).toMatchObject({ code: 0 })
-      expect((await run(`${line} --accept durabel`)).err).toMatch(/durabel.*one of linearizable/)
-      vi.stubEnv('ALTHING_ACCEPT', accept.join())
-      expect(await run(line)).toMatchObject({ code: 0 })
-    },
-  )
+  test('takes keys and jobs only with accept, and caches and limits without', async () => {
+    await using althing = await open(server.url)
+    const missing = { code: 'missing-guarantee' }
+    await expect(althing.store.put('a', 1)).rejects.toMatchObject(missing)
+    await expect(althing.store.as(textCodec).update('a', () => 'b')).rejects.toMatchObject(missing)
+    expect(() => althing.store.transaction().thenPut('a', 1)).toThrow('appendonly')
+    expect(() => althing.queues).toThrow('appendonly')
+    expect(await althing.store.get('a')).toBeUndefined()
+    expect(await althing.caches.open('prices', { load: () => 3 }).get('tea')).toBe(3)
+    const limit = althing.resilience.limit('api', { calls: 1, every: '1d', shared: true })
+    expect(await limit.take('ada')).toMatchObject({ waitMs: 0 })
+  })
+
+  test("takes a durable store's topics only with accept", async () => {
+    const folder = temporaryFolder('weak-log')
+    onTestFinished(folder.remove)
+    const publish = async (options: OpenOptions) => {
+      await using althing = await open(`file:${folder.path}`, { log: server.url, ...options })
+      return await althing.topics.open('orders').publish(1)
+    }
+    await expect(publish({})).rejects.toMatchObject({ code: 'missing-guarantee' })
+    expect(await publish({ accept: ['durable'] })).toMatchObject({ offset: 0 })
+  })
+
+  test.for([
+    'put a 1',
+    'txn {"then":[{"op":"put","key":"a","value":"1"}]}',
+    'files ls / --blobs memory:',
+    'files collect --blobs memory:',
+    'id new',
+  ])('runs `%s` with --accept or ALTHING_ACCEPT', async (line) => {
+    expect((await run(line)).err).toContain(`ALTHING_ACCEPT=${accept.join()}`)
+    expect(await run(`${line} --accept ${accept.join()}`)).toMatchObject({ code: 0 })
+    expect((await run(`${line} --accept durabel`)).err).toMatch(/durabel.*one of linearizable/)
+    vi.stubEnv('ALTHING_ACCEPT', accept.join())
+    expect(await run(line)).toMatchObject({ code: 0 })
+  })
 
   test('gets one warning from doctor for each setting, and one for their effect', async () => {
     await using althing = await open(server.url, { accept })

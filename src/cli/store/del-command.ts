@@ -2,6 +2,8 @@ import { createInterface } from 'node:readline'
 import type { Command } from 'commander'
 import { withoutCredentials } from '../../core/base/url-text.ts'
 import { refusal } from '../../core/contracts/errors.ts'
+import type { TxnRequest } from '../../core/contracts/store.ts'
+import { sparingOwnKeys } from '../../core/store/own-keys.ts'
 import { keyRange, prefixKeyRange } from '../../server/http/store/key-range.ts'
 import { addCommand } from '../command-form.ts'
 import { print } from '../output.ts'
@@ -14,13 +16,15 @@ export function registerDelCommand(program: Command): void {
     takes: {
       '<key>': '',
       '--prefix': 'delete all keys that start with KEY, in one revision',
-      '--yes': 'skip the confirmation prompt when an empty prefix would delete every key',
+      '--yes': 'skip the confirmation prompt when an empty prefix would delete all your keys',
+      '--force': "also delete Althing's own keys, under /althing/. This can destroy runs, jobs and locks",
     },
-    run: async ({ key, prefix, yes, ...options }) => {
+    run: async ({ key, prefix, yes, force, ...options }) => {
       const range = prefix === true ? prefixKeyRange(key) : keyRange(key)
       const reply = await withRawStore(options, async (raw, url) => {
-        if (key === '' && yes !== true && options.json !== true) await confirmEveryKey(url)
-        return await raw.txn({ then: [{ op: 'delete', ...range }] })
+        if (key === '' && yes !== true && options.json !== true) await confirmEveryKey(url, force)
+        const request: TxnRequest = { then: [{ op: 'delete', ...range }] }
+        return await (force === true ? raw.txn(request) : sparingOwnKeys(request, (each) => raw.txn(each)))
       })
       const [first] = reply.replies
       const deleted = first?.op === 'delete' ? first.deleted : 0
@@ -30,11 +34,12 @@ export function registerDelCommand(program: Command): void {
 }
 
 /** A variable without a value gives an empty prefix. Only a person at a terminal is asked. Rejects with `aborted`. */
-async function confirmEveryKey(url: string): Promise<void> {
+async function confirmEveryKey(url: string, isForced = false): Promise<void> {
   const { stdin: input, stderr } = process
   if (!input.isTTY || !stderr.isTTY) return
+  const own = isForced ? 'with all locks, queues and files' : "except Althing's own"
   stderr.write(
-    `The prefix is empty. This deletes EVERY key of ${withoutCredentials(url)}, with all locks, queues and files.\nType yes to continue: `,
+    `The prefix is empty. This deletes EVERY key of ${withoutCredentials(url)}, ${own}.\nType yes to continue: `,
   )
   const lines = createInterface({ input })
   const { value } = await lines[Symbol.asyncIterator]().next()

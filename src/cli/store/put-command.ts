@@ -1,5 +1,7 @@
 import type { Command } from 'commander'
+import { assertGuarantees, keyRequirements } from '../../core/block/guarantees.ts'
 import { refusal } from '../../core/contracts/errors.ts'
+import { refuseOwn } from '../../core/contracts/own-names.ts'
 import type { Compare } from '../../core/contracts/store.ts'
 import { storeLimits } from '../../core/contracts/store.ts'
 import { keyRange } from '../../server/http/store/key-range.ts'
@@ -18,6 +20,7 @@ const takes = {
   '<value>': 'the value, - for standard input, or @FILE for a file',
   '--lease <id>': 'attach the key to this lease, so that it is deleted when the lease ends',
   '--if-revision <number>': 'write only if the key has this revision (0: if it does not exist)',
+  '--force': "write one of Althing's own keys, under /althing/, to repair it",
 } as const
 
 /** `althing put KEY VALUE` */
@@ -30,14 +33,16 @@ export function registerPutCommand(program: Command): void {
   })
 }
 
-async function put({ key, value: given, ifRevision, ...options }: Typed<typeof takes>): Promise<void> {
+async function put({ key, value: given, ifRevision, force, ...options }: Typed<typeof takes>): Promise<void> {
   const { key: bytes } = keyRange(key)
+  if (force !== true) refuseOwn('key', key, 'write')
   const value = await readInput(given, storeLimits.valueBytesMax)
   const lease = wholeNumber('--lease', options.lease)
   const compare = revisionCompare(bytes, ifRevision)
-  const reply = await withRawStore(options, (raw) =>
-    raw.txn({ compare, then: [{ op: 'put', key: bytes, value, lease }] }),
-  )
+  const reply = await withRawStore(options, (raw) => {
+    assertGuarantees(raw, keyRequirements, options)
+    return raw.txn({ compare, then: [{ op: 'put', key: bytes, value, lease }] })
+  })
   if (!reply.succeeded) throw refusal('conflict', `${key} was not written: its revision is not ${ifRevision}`)
   const { revision } = reply
   await print(options.json, { key, revision }, `revision ${revision}\n`)

@@ -1,5 +1,7 @@
 import type { Command } from 'commander'
+import { assertGuarantees, keyRequirements } from '../../core/block/guarantees.ts'
 import { storeLimits } from '../../core/contracts/store.ts'
+import { sparingOwnKeys } from '../../core/store/own-keys.ts'
 import { txnDocumentFrom, txnRequestFrom, txnView } from '../../server/http/store/txn-document.ts'
 import { addCommand } from '../command-form.ts'
 import { formatTxn } from './format-items.ts'
@@ -25,7 +27,12 @@ export function registerTxnCommand(program: Command): void {
     run: async ({ document: given, ...options }) => {
       const document = await readJsonInput('document', given, 2 * storeLimits.txnBytesMax)
       const request = txnRequestFrom(txnDocumentFrom(document))
-      const view = txnView(await withStore(options, ({ raw }) => raw.txn(request)))
+      const puts = [...(request.then ?? []), ...(request.else ?? [])].some(({ op }) => op === 'put')
+      const reply = await withStore(options, ({ raw }) => {
+        if (puts) assertGuarantees(raw, keyRequirements, options)
+        return sparingOwnKeys(request, (each) => raw.txn(each))
+      })
+      const view = txnView(reply)
       await print(options.json, view, formatTxn(view))
       if (!view.succeeded) process.exitCode = 3
     },

@@ -8,6 +8,8 @@ import type {
 } from '../../core/contracts/store.ts'
 import type { ReceivedOperation, SentOperationResponse } from '../../engines/etcd/messages.ts'
 import { rangeEnd } from '../../core/model/key-space.ts'
+import { ownKeyPrefix } from '../../core/contracts/own-names.ts'
+import { withoutOwnKeys } from '../../core/store/own-keys.ts'
 import type { EtcdCall } from './etcd-call.ts'
 import { GrpcError } from './grpc/grpc-error.ts'
 import { type Found, isCut, keyRangeOf, rangeResponseOf, readRest, storeRangeOf } from './ranges.ts'
@@ -82,7 +84,7 @@ export class Branch {
 
   /** The store takes no deletes that overlap, so each gets what the earlier ones have left. */
   #addDelete(range: KeyRange, previous: boolean): void {
-    let parts = [range]
+    let parts = isOfOneBlock(range) ? [range] : withoutOwnKeys(range)
     for (const earlier of this.operations)
       if (earlier.op === 'delete' && overlap(range, earlier))
         parts = parts.flatMap((part) => without(part, earlier))
@@ -104,6 +106,12 @@ export class Branch {
       )
     return await readRest(this.#call, request, found, isChangedLater ? revision - 1 : revision)
   }
+}
+
+/** Althing's etcd engine may be the client, and its blocks delete their own keys. No block's delete reaches into another's. */
+function isOfOneBlock({ key, end = key }: KeyRange): boolean {
+  const [block] = key.slice(ownKeyPrefix.length).split('/')
+  return block !== '' && [key, end].every((each) => each?.startsWith(ownKeyPrefix + block))
 }
 
 function isChange(reply: OperationReply | undefined): boolean {

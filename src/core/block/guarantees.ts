@@ -33,6 +33,9 @@ export interface Requirements {
   readonly uses?: 'openLog' | 'openBlobs' | 'openShards'
 }
 
+/** For writing the user's own keys. */
+export const keyRequirements: Requirements = { recipe: 'store', needs: ['durable'] }
+
 /** Returns the required guarantees that an engine with these capabilities lacks. */
 export function missingGuarantees(
   capabilities: StoreCapabilities,

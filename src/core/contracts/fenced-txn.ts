@@ -1,5 +1,5 @@
 import { type AlthingError, invalidArgument, refusal } from './errors.ts'
-import { warnOfIgnoredOption } from './known-options.ts'
+import { refuseOption } from './known-options.ts'
 import type {
   CallOptions,
   Compare,
@@ -72,7 +72,7 @@ export function writeTxn(
   request: TxnRequest,
   options?: ReadOptions & WriteOptions,
 ): Promise<TxnReply> {
-  warnOfIgnoredOption('a write to the store', options)
+  refuseOption('a write to the store', options)
   if (options?.fence === undefined) return store.txn(request, options)
   const { fence, ...call } = options
   return fencedTxn(store, fence, request, call)

@@ -19,12 +19,12 @@ export function replaces(options: { readonly replace?: boolean }): boolean {
   return replace
 }
 
-/** For an option that similar calls honour. Warns once for each call and option. */
-export function warnOfIgnoredOption(call: string, options: object | undefined, name = 'transaction'): void {
+/** For an option that similar calls honour, and this one cannot. Throws `invalid-argument`. */
+export function refuseOption(call: string, options: object | undefined, name = 'transaction'): void {
   if ((options as Record<string, unknown> | undefined)?.[name] === undefined) return
-  const effect =
-    name === 'transaction' ? ': it takes effect at once, even if your SQL transaction rolls back' : ''
-  warnOnce('ALTHING_UNKNOWN_OPTION', `${call} ${name}`, `${call} ignores the option ${name}${effect}`)
+  const reason =
+    name === 'transaction' ? ': it would take effect even if your SQL transaction rolled back' : ''
+  throw refusal('invalid-argument', `${call} cannot take the option ${name}${reason}`, { field: name })
 }
 
 /** For valid options that do nothing in this case. Warns once of each that is set and not `false`. */

@@ -9,6 +9,7 @@ import type { Duration } from '../base/duration.ts'
 import { errorText } from '../base/error-text.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
 import { AlthingError, invalidArgument, isAlthingError, refusal } from '../contracts/errors.ts'
+import { refuseOwn } from '../contracts/own-names.ts'
 import { traceMethods } from '../contracts/tracing.ts'
 import type {
   CallOptions,
@@ -31,6 +32,7 @@ import type { Clock, Timers } from '../contracts/world.ts'
 import { withArgumentName } from './argument-names.ts'
 import { type Codec, plainCodec } from './codecs.ts'
 import { keyFrom, storedKeyFrom, textOfKey } from './keys.ts'
+import { sparingOwnKeys } from './own-keys.ts'
 import { untilClosed } from './until-closed.ts'
 
 const updateAttemptsMax = 100
@@ -140,7 +142,8 @@ export interface Condition {
 
 /**
  * A key-value store with string keys and typed values. Reads and writes are linearizable by default. Calls
- * reject with an `AlthingError`, whose code is `corrupt` if a value cannot be decoded.
+ * reject with an `AlthingError`, whose code is `corrupt` if a value cannot be decoded. Keys under `/althing/` belong
+ * to the blocks, and are read-only here.
  */
 export class TypedStore<Value = unknown> {
   /** The low-level store, whose keys and values are bytes. */
@@ -148,13 +151,22 @@ export class TypedStore<Value = unknown> {
   readonly #codec: Codec<Value>
   readonly #clock: Clock | undefined
   readonly #timers: Timers | undefined
+  readonly #beforePut: (() => void) | undefined
   #updates: BurstTracker | undefined
 
   /**
    * Wraps a raw store. With `clock`, the timeout of {@link update} covers all its attempts rather than each
    * request. With `timers`, the timeout also ends the wait for this client's earlier updates of the key.
+   * `beforePut` can refuse a write by throwing.
    */
-  constructor(raw: Store, codec: Codec<Value> = plainCodec as Codec<Value>, clock?: Clock, timers?: Timers) {
+  constructor(
+    raw: Store,
+    codec: Codec<Value> = plainCodec as Codec<Value>,
+    clock?: Clock,
+    timers?: Timers,
+    beforePut?: () => void,
+  ) {
+    this.#beforePut = beforePut
     this.raw = raw
     this.#codec = codec
     this.#clock = clock
@@ -172,7 +184,7 @@ export class TypedStore<Value = unknown> {
    * ```
    */
   as<Other>(codec: Codec<Other>): TypedStore<Other> {
-    return new TypedStore(this.raw, codec, this.#clock, this.#timers)
+    return new TypedStore(this.raw, codec, this.#clock, this.#timers, this.#beforePut)
   }
 
   /**
@@ -257,7 +269,8 @@ export class TypedStore<Value = unknown> {
 
   /**
    * Writes a value, and returns the key's new `modRevision`.
-   * @throws `conflict` if `ifRevision` does not match, or `too-large` if the key or value exceeds the limit.
+   * @throws `conflict` if `ifRevision` does not match, `too-large` if the key or value exceeds the limit, or
+   * `missing-guarantee` if the server can lose the write and you have not accepted that.
    *
    * @example
    * ```ts
@@ -277,7 +290,7 @@ export class TypedStore<Value = unknown> {
     const { lease, ifRevision, ...call } = callOptions(options, putOptionNames)
     const put: Operation = {
       op: 'put',
-      key: keyFrom(key),
+      key: keyToPut(key, this.#beforePut),
       value: encodeValue(this.#codec, key, value),
       lease,
     }
@@ -305,7 +318,7 @@ export class TypedStore<Value = unknown> {
     try {
       const reply = await writeTxn(
         this.raw,
-        { compare: revisionIs(key, ifRevision), then: [{ op: 'delete', key: storedKeyFrom(key) }] },
+        { compare: revisionIs(key, ifRevision), then: [{ op: 'delete', key: keyToDelete(key) }] },
         call,
       )
       assertTaken(reply, key, ifRevision)
@@ -315,12 +328,12 @@ export class TypedStore<Value = unknown> {
     }
   }
 
-  /** Deletes all keys with the prefix in one revision. Returns their number. */
+  /** Deletes all keys with the prefix in one revision, except Althing's own. Returns their number. */
   async deletePrefix(prefix: string, options: StoreWriteOptions = {}): Promise<number> {
     options = callOptions(options, writeOptionNames)
     try {
-      const reply = await writeTxn(this.raw, { then: [{ op: 'delete', ...prefixRange(prefix) }] }, options)
-      return deletedBy(reply)
+      const then = [{ op: 'delete', ...prefixRange(prefix) } as const]
+      return deletedBy(await sparingOwnKeys({ then }, (request) => writeTxn(this.raw, request, options)))
     } catch (error) {
       throw withArgumentName(error, 'prefix')
     }
@@ -421,7 +434,7 @@ export class TypedStore<Value = unknown> {
    * ```
    */
   transaction(): Transaction<Value> {
-    return new Transaction(this.raw, this.#codec)
+    return new Transaction(this.raw, this.#codec, this.#beforePut)
   }
 
   /**
@@ -498,11 +511,13 @@ export class TypedStore<Value = unknown> {
 export class Transaction<Value> {
   readonly #store: Store
   readonly #codec: Codec<Value>
+  readonly #beforePut: (() => void) | undefined
   readonly compare: Compare[] = []
   readonly then: Operation[] = []
   readonly else: Operation[] = []
 
-  constructor(store: Store, codec: Codec<Value>) {
+  constructor(store: Store, codec: Codec<Value>, beforePut?: () => void) {
+    this.#beforePut = beforePut
     this.#store = store
     this.#codec = codec
   }
@@ -549,13 +564,18 @@ export class Transaction<Value> {
 
   /** Writes a value if all conditions hold. */
   thenPut(key: string, value: Value, lease: LeaseId = 0): this {
-    this.then.push({ op: 'put', key: keyFrom(key), value: encodeValue(this.#codec, key, value), lease })
+    this.then.push({
+      op: 'put',
+      key: keyToPut(key, this.#beforePut),
+      value: encodeValue(this.#codec, key, value),
+      lease,
+    })
     return this
   }
 
   /** Deletes a key if all conditions hold. */
   thenDelete(key: string): this {
-    this.then.push({ op: 'delete', key: storedKeyFrom(key) })
+    this.then.push({ op: 'delete', key: keyToDelete(key) })
     return this
   }
 
@@ -567,7 +587,11 @@ export class Transaction<Value> {
 
   /** Writes a value if a condition fails. */
   elsePut(key: string, value: Value): this {
-    this.else.push({ op: 'put', key: keyFrom(key), value: encodeValue(this.#codec, key, value) })
+    this.else.push({
+      op: 'put',
+      key: keyToPut(key, this.#beforePut),
+      value: encodeValue(this.#codec, key, value),
+    })
     return this
   }
 
@@ -640,6 +664,19 @@ export function encodeValue<Value>(codec: Codec<Value>, key: string, value: Valu
       outcome: 'none',
     })
   }
+}
+
+function keyToPut(key: string, beforePut: (() => void) | undefined): string {
+  const stored = keyFrom(key)
+  refuseOwn('key', key, 'write')
+  beforePut?.()
+  return stored
+}
+
+function keyToDelete(key: string): string {
+  const stored = storedKeyFrom(key)
+  refuseOwn('key', key, 'delete')
+  return stored
 }
 
 function withoutFence({ fence: _fence, ...read }: StoreWriteOptions): ReadOptions {

@@ -62,11 +62,7 @@ export async function openNatsLog(world: World, checked: CheckedNatsOptions): Pr
     const client = library.jetstream(connection, options)
     const log = new NatsLog({ world, connection, client, manager, streams, ownsConnection })
     const syncAlways = checked.syncAlways && !skipsSync(config)
-    const capabilities = {
-      ...natsCapabilities(log.messageBytesMax, { syncAlways, replicas: config.num_replicas }),
-      // The user's word starts the blocks, but with a warning where the stream contradicts it.
-      ...(syncAlways !== checked.syncAlways && { bestEffort: ['*'] }),
-    }
+    const capabilities = natsCapabilities(log.messageBytesMax, { syncAlways, replicas: config.num_replicas })
     const access: NatsAccess = {
       ...{ world, connection, client, manager, store: streams.store, replicas: config.num_replicas },
       lost: () => log.lost,

@@ -66,8 +66,9 @@ export function capabilitiesOf(settings: Row | undefined): StoreCapabilities {
     limits,
     // A standby alone stops no block: it may be a read replica that is never promoted.
     ...(isLossy && { bestEffort: ['*'] }),
+    // Unlike on Redis, syncing is the default. Whoever turned it off, usually for tests, has chosen the risk.
     ...(settings.syncs !== true && {
-      bestEffort: ['queue', 'cache', ...(isLossy ? ['config'] : [])],
+      bestEffort: ['store', 'queue', 'cache', ...(isLossy ? ['config'] : [])],
       remedy: remedyOf(settings),
     }),
   }

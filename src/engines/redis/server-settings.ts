@@ -172,8 +172,8 @@ export function capabilitiesOf(settings: ServerSettings, known: KnownSetUp): Sto
     fencing: keeps,
     watchResume: true,
     exactlyOnce: evicted === 'none',
-    // Queues on Redis commonly run with its default persistence, and handlers must bear a repeated job anyway.
-    ...(keeps ? {} : { remedy, bestEffort: evicted === 'all' ? ['cache'] : ['queue', 'cache'] }),
+    // A cache can load its values again.
+    ...(keeps ? {} : { remedy, bestEffort: ['cache'] }),
   }
 }
 

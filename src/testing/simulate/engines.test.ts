@@ -74,7 +74,7 @@ test.each(['redis://cache', 'nats://n:4222'])('a lock refuses to start on a loss
 /** Counts up. Each write that was acknowledged must be there at the end, and a watch must end with what is there. */
 function counting(url: string, checksWrites: boolean): Scenario {
   return async (sim) => {
-    const { store } = await open(url, { timeout: '1m' })
+    const { store } = await open(url, { timeout: '1m', accept: ['durable'] })
     let watched = new Set<string>()
     void (async () => {
       for await (const change of store.watchPrefix('n/', { fromRevision: 1 })) {

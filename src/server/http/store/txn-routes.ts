@@ -1,5 +1,6 @@
 import { z } from 'zod'
 import { storeLimits } from '../../../core/contracts/store.ts'
+import { sparingOwnKeys } from '../../../core/store/own-keys.ts'
 import { onChosenStore, storeFields } from './store-choice.ts'
 import { txnDocument, txnRequestFrom, txnView } from './txn-document.ts'
 import * as answers from '../answers.ts'
@@ -41,7 +42,11 @@ export function txnRoutes(http: StoreContext): Route[] {
         }),
       },
       handle: async ({ body, ...asked }) =>
-        txnView(await onChosenStore(http, asked, (store, call) => store.txn(txnRequestFrom(body), call))),
+        txnView(
+          await onChosenStore(http, asked, (store, call) =>
+            sparingOwnKeys(txnRequestFrom(body), (request) => store.txn(request, call)),
+          ),
+        ),
     }),
   ]
 }

@@ -154,5 +154,5 @@ function failureOfRun(error: unknown): string {
 
 function withAdvice(runs: readonly string[]): string {
   const more = runs.length > maxNamed ? `; and ${runs.length - maxNamed} more` : ''
-  return `${runs.slice(0, maxNamed).join('; ')}${more}. Repair each of these keys with \`althing put KEY VALUE\`, or give up its run with \`althing del KEY\`. Then run \`althing upgrade\` again`
+  return `${runs.slice(0, maxNamed).join('; ')}${more}. Repair each of these keys with \`althing put KEY VALUE --force\`, or give up its run with \`althing del KEY --force\`. Then run \`althing upgrade\` again`
 }

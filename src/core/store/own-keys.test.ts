@@ -1,0 +1,103 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { open } from '../../blocks/althing.ts'
+import { runCommand } from '../../cli/command-run.test-support.ts'
+import { DoorBed } from '../../compat/endpoints/door-bed.test-support.ts'
+import { WireClient } from '../../compat/etcd/wire-client.test-support.ts'
+import { methods } from '../../engines/etcd/messages.ts'
+import { openHttpTestBed } from '../../server/http/http-test-bed.test-support.ts'
+import type { Store } from '../contracts/store.ts'
+
+const run = '/althing/transactions/run'
+const all = ['/a', run, '/althing0', 'z']
+const refused = {
+  code: 'invalid-argument',
+  message: expect.stringContaining('Althing keeps its state there'),
+}
+
+const fill = (store: Store) =>
+  store.txn({ then: all.map((key) => ({ op: 'put', key, value: Uint8Array.of(49) })) })
+const left = async (store: Store) =>
+  (await store.range({ key: '/', end: null })).kvs.map(({ key }) => key).filter((key) => all.includes(key))
+
+test("a run outlives deletePrefix('')", async () => {
+  await using althing = await open('memory:')
+  const order = althing.workflows.open('order', (workflow) => workflow.waitFor('paid'))
+  await order.start(undefined, { id: 'a' })
+  await fill(althing.raw)
+  expect(await althing.store.deletePrefix('')).toBe(3)
+  await order.signal('a', 'paid', 7)
+  expect(await order.result('a')).toBe(7)
+})
+
+test("code can read Althing's own keys, but not write them", async () => {
+  await using althing = await open('memory:')
+  const { store, raw } = althing
+  await fill(raw)
+  const writes = [
+    () => store.put(run, 2),
+    () => store.delete(run),
+    () => store.update(run, () => undefined),
+    () => store.deletePrefix('/althing/'),
+    () => store.deletePrefix('/althing/trans'),
+    () => store.transaction().thenPut(run, 2).commit(),
+    () => store.transaction().elsePut(run, 2).commit(),
+    () => store.transaction().thenDelete(run).commit(),
+  ]
+  for (const write of writes) await expect((async () => await write())()).rejects.toMatchObject(refused)
+  expect(await store.deletePrefix('/a')).toBe(2)
+  expect([(await store.get(run))?.value, await left(raw)]).toEqual([1, [run, 'z']])
+})
+
+test("the HTTP API spares Althing's own keys, and answers once for each operation", async () => {
+  await using bed = await openHttpTestBed()
+  const post = (...then: object[]) => ({
+    method: 'POST',
+    body: JSON.stringify({ then }),
+    headers: { 'content-type': 'application/json' },
+  })
+  await using althing = await open(`althing://${bed.server.node.address}`)
+  await fill(althing.raw)
+  await bed.json(`/api/v1/kv/${encodeURIComponent(run)}`, { method: 'DELETE' }, 400)
+  await bed.json(`/api/v1/kv/${encodeURIComponent(run)}`, { method: 'PUT', body: '2' }, 400)
+  await bed.json('/api/v1/txn', post({ op: 'delete', prefix: '/althing/' }), 400)
+  expect(
+    await bed.json(
+      '/api/v1/txn',
+      post({ op: 'delete', prefix: '', previous: true }, { op: 'get', key: run }),
+    ),
+  ).toMatchObject({
+    replies: [{ deleted: 3, previous: [{ key: '/a' }, { key: '/althing0' }, { key: 'z' }] }, { count: 1 }],
+  })
+})
+
+test("the etcd API and the commands spare Althing's own keys, unless they are meant", async () => {
+  const bed = await DoorBed.open({ nodes: 1, doors: ['etcd'] })
+  onTestFinished(() => bed.close())
+  using client = new WireClient(bed.address('etcd', 0))
+  await fill(bed.store)
+  for (const [key, rangeEnd] of [
+    ['/althing/', '/althing0'],
+    ['\0', '\0'],
+  ])
+    await client.call(methods.deleteRange, { key, rangeEnd })
+  expect(await left(bed.store)).toEqual([run])
+  await client.call(methods.deleteRange, {
+    key: '/althing/transactions/',
+    rangeEnd: '/althing/transactions0',
+  })
+  expect(await left(bed.store)).toEqual([])
+
+  await fill(bed.store)
+  const command = (...words: string[]) =>
+    runCommand([...words, '--url', `althing://${bed.server(0).node.address}`])
+  const txn = JSON.stringify({ then: [{ op: 'delete', key: run }] })
+  for (const words of [
+    ['del', run],
+    ['put', run, '2'],
+    ['txn', txn],
+  ])
+    expect((await command(...words)).err).toContain('Althing keeps its state there')
+  expect((await command('del', '', '--prefix', '--yes')).out).toBe('3 deleted\n')
+  expect((await command('put', run, '2', '--force')).code).toBe(0)
+  expect((await command('del', run, '--force')).out).toBe('1 deleted\n')
+})

@@ -1,0 +1,43 @@
+// Keeps users' writes away from the keys of Althing's blocks. `althing.raw` is not guarded, because the blocks use it.
+import { prefixRange } from '../base/bytes.ts'
+import { ownKeyPrefix, refuseOwn } from '../contracts/own-names.ts'
+import type { KeyRange, Operation, OperationReply, TxnReply, TxnRequest } from '../contracts/store.ts'
+
+const own = prefixRange(ownKeyPrefix)
+
+/** The parts of a range before and after Althing's own keys. */
+export function withoutOwnKeys(range: KeyRange): KeyRange[] {
+  const { key, end } = range
+  if (end === undefined) return key.startsWith(ownKeyPrefix) ? [] : [range]
+  if (key >= own.end || (end !== null && end <= own.key)) return [range]
+  const before = key < own.key ? [{ key, end: own.key }] : []
+  return end === null || end > own.end ? [...before, { key: own.end, end }] : before
+}
+
+/** Runs a user's transaction. A delete of a wider range skips Althing's own keys, and any other write to them is refused. */
+export async function sparingOwnKeys(
+  request: TxnRequest,
+  run: (request: TxnRequest) => Promise<TxnReply>,
+): Promise<TxnReply> {
+  const then = (request.then ?? []).map(partsOf)
+  const otherwise = (request.else ?? []).map(partsOf)
+  const reply = await run({ ...request, then: then.flat(), else: otherwise.flat() })
+  const left = [...reply.replies]
+  const replies = (reply.succeeded ? then : otherwise).map(({ length }) =>
+    left.splice(0, length).reduce(joined),
+  )
+  return { ...reply, replies }
+}
+
+function partsOf(operation: Operation): Operation[] {
+  if (operation.op === 'range') return [operation]
+  const parts = withoutOwnKeys(operation)
+  if (parts.length === 0) refuseOwn('key', operation.key, operation.op === 'put' ? 'write' : 'delete')
+  return parts.map((part) => ({ ...operation, ...part }))
+}
+
+function joined(first: OperationReply, second: OperationReply): OperationReply {
+  if (first.op !== 'delete' || second.op !== 'delete') return first
+  const previous = first.previous && [...first.previous, ...(second.previous ?? [])]
+  return { op: 'delete', deleted: first.deleted + second.deleted, ...(previous && { previous }) }
+}
