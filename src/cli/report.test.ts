@@ -9,6 +9,16 @@ describe('wrong usage', () => {
     )
   })
 
+  test('names the flag of the endpoints for one of the doors, and not that of DNS', () => {
+    const text = "error: unknown option '--door-insecure'\n(Did you mean --dns-insecure?)\n"
+    expect(usageFailure(text, false)).toContain("'--door-insecure' (Did you mean --endpoint-insecure?) [")
+  })
+
+  test('does not repeat the password of a mistyped option', () => {
+    const text = "error: unknown option '--ulr=postgres://app:sesame@db/shop'\n"
+    expect(usageFailure(text, false)).toContain("'--ulr=postgres://***@db/shop'")
+  })
+
   test('is one JSON object where that was asked for', () => {
     expect(JSON.parse(usageFailure("error: missing required argument 'value'\n", true))).toMatchObject({
       error: { code: 'invalid-argument', message: "missing required argument 'value'" },

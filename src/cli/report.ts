@@ -1,3 +1,4 @@
+import { maskedText } from '../core/base/masking.ts'
 import { visibleJson } from '../core/base/visible-text.ts'
 import { AlthingError, asAlthingError } from '../core/contracts/errors.ts'
 import { fileReason } from '../world/system-errors.ts'
@@ -32,10 +33,15 @@ export function failureText({ code, message }: AlthingError): string {
 
 /** What commander says of wrong usage, in the form of every other failure. */
 export function usageFailure(text: string, asJson: boolean): string {
-  const message = text
+  const message = maskedText(text)
     .replace(/^error: /, '')
     .trim()
     .replaceAll('\n', ' ')
+    // The nearest spelling, `--dns-insecure`, would open another port.
+    .replace(
+      /^unknown option '--door-(cert|key|insecure)\b[^']*'.*/,
+      "unknown option '--door-$1' (Did you mean --endpoint-$1?)",
+    )
   if (asJson) return failureJson(new AlthingError('invalid-argument', message))
   return textLines([
     `althing: ${message} [invalid-argument]`,
