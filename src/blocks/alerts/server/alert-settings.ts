@@ -60,20 +60,18 @@ export function alertSettingsFrom({
   version,
   sealed,
 }: Pick<ConfigState, 'values' | 'version' | 'sealed'>): AlertSettings {
-  const problems = sealed.map(
-    (key) => `this node has no key to decrypt ${key}, so webhook requests are not signed`,
-  )
-  const {
-    rules = [],
-    off = [],
-    webhook,
-    secret,
-  } = form
-    .catch((context) => {
-      problems.push(`the configuration ${alertsConfig} is not used: ${errorText(context.error)}`)
-      return {}
-    })
-    .parse(values)
+  const problems = sealed.map((key) => {
+    const effect = key === 'secret' ? 'webhook requests are not signed' : 'it is not used'
+    return `this node has no key to decrypt ${key}, so ${effect}`
+  })
+  // A mistake in one setting must not take the webhook with it.
+  const usable = Object.entries(values).filter(([key, value]) => {
+    const { error } = form.safeParse({ [key]: value })
+    if (error !== undefined)
+      problems.push(`${key} of the configuration ${alertsConfig} is not used: ${error.issues[0]?.message}`)
+    return error === undefined
+  })
+  const { rules = [], off = [], webhook, secret } = form.parse(Object.fromEntries(usable))
   const named = new Map<string, AlertRule>([...readyRules, ...rules].map((rule) => [rule.name, rule]))
   for (const name of off) named.delete(name)
   const plans = [...named.values()].flatMap((rule): RulePlan[] => {
