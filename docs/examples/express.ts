@@ -20,7 +20,9 @@ app.use(createMiddleware({ althing, limit, deadline: '30s', health: {} }))
 app.use(express.json())
 
 app.get('/products/:id', async (request, response) => response.json(await products.get(request.params.id)))
-app.get('/news', pages.middleware, (_, response) => response.set('cache-control', 'max-age=60').send('News'))
+app.get('/news', pages.middleware, (_, response) =>
+  response.set('cache-control', 'public, max-age=60').send('News'),
+)
 app.post('/orders', createIdempotency({ althing, caller: user }), async (request, response) => {
   response.status(202).json({ job: (await orders.add(request.body)).id })
 })

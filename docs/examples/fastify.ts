@@ -20,7 +20,7 @@ await app.register(createPlugin({ althing, limit, deadline: '30s', health: {} })
 
 app.get('/products/:id', (request: WithId) => products.get(request.params.id))
 app.get('/news', { onRequest: pages.hook }, (_, reply) =>
-  reply.header('cache-control', 'max-age=60').send('News'),
+  reply.header('cache-control', 'public, max-age=60').send('News'),
 )
 app.post<{ Body: { id: string; item: string } }>(
   '/orders',

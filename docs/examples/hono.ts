@@ -20,7 +20,7 @@ const limit = { calls: 1_000, every: '1m', shared: true, by: user }
 app.use(createMiddleware({ althing, limit, deadline: '30s', health: {} }))
 
 app.get('/products/:id', async (context) => context.json(await products.get(context.req.param('id'))))
-const news = pages.fetch(() => new Response('News', { headers: { 'cache-control': 'max-age=60' } }))
+const news = pages.fetch(() => new Response('News', { headers: { 'cache-control': 'public, max-age=60' } }))
 app.get('/news', (context) => news(context.req.raw))
 app.post('/orders', createIdempotency({ althing, caller: user }), async (context) =>
   context.json({ job: (await orders.add(await context.req.json())).id }, 202),

@@ -9,7 +9,7 @@ const pages = createHttpCache({ cache: althing.caches.open('pages') })
 const server = createServer((request, response) => {
   pages.middleware(request, response, () => {
     console.log('make', request.url)
-    response.setHeader('cache-control', 'max-age=60, stale-while-revalidate=600')
+    response.setHeader('cache-control', 'public, max-age=60, stale-while-revalidate=600')
     response.end('<h1>News</h1>')
   })
 })

@@ -1,4 +1,5 @@
 import type { HttpHeaders } from '../../../core/contracts/http.ts'
+import { isShareable } from './audience.ts'
 import { type CacheDirectives, parseCacheControl, secondsOf } from './cache-directives.ts'
 import { parseHttpDate } from './http-date.ts'
 import { type HttpRequest, listOf, type ResponseHead, textOf } from './http-message.ts'
@@ -34,18 +35,10 @@ export function mayStore(request: HttpRequest, { status, headers }: ResponseHead
   if (request.method !== 'GET' || status < 200 || status === 206 || status === 304) return false
   if (control['no-store'] !== undefined || control.private !== undefined) return false
   if (listOf(headers, 'vary').includes('*')) return false
-  // A cookie is most often for one user.
-  if (headers['set-cookie'] !== undefined && control.public === undefined) return false
-  if (request.headers.authorization !== undefined && !isForAuthorized(headers)) return false
+  if (!isShareable(request, headers)) return false
   const freshMs = explicitMs(headers, control, 0)
   if (freshMs === undefined && control.public === undefined && control['no-cache'] === undefined) return false
   return hasValidator(headers) || (freshMs !== undefined && freshMs > 0)
-}
-
-/** Whether a response may go from or to a request with `Authorization` (RFC 9111, 3.5). */
-export function isForAuthorized(headers: HttpHeaders): boolean {
-  const control = controlOf(headers)
-  return ['public', 's-maxage', 'must-revalidate'].some((name) => control[name] !== undefined)
 }
 
 function hasValidator(headers: HttpHeaders): boolean {

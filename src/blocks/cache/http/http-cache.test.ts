@@ -124,6 +124,15 @@ describe.each([
       { 'cache-control': 'max-age=60' },
       { authorization: 'Bearer 1' },
     ],
+    ['is public and sets a cookie', { 'cache-control': 'public, max-age=60', 'set-cookie': 'session=1' }, {}],
+    ['answers a request with a cookie', { 'cache-control': 'max-age=60' }, { cookie: 'session=1' }],
+    ['answers a request with an API key', { 'cache-control': 'max-age=60' }, { 'x-api-key': '1' }],
+    [
+      'answers a request with Authorization, and must be revalidated',
+      { 'cache-control': 'max-age=60, must-revalidate' },
+      { authorization: 'Bearer 1' },
+    ],
+    ['is for a forwarded host', { 'cache-control': 'max-age=60' }, { 'x-forwarded-host': 'ada.example' }],
     ['says nothing of caching', { etag: '"1"' }, {}],
     ['differs with everything', { 'cache-control': 'max-age=60', vary: '*' }, {}],
   ])('keeps a response to its client that %s', async (_case, headers, asked) => {
@@ -132,10 +141,24 @@ describe.each([
     expect(await textOf(ask('/'))).toBe('2')
   })
 
-  test('does not answer a request with Authorization from what others got', async () => {
-    const { ask } = await start(counting({ 'cache-control': 'max-age=60' }))
-    expect(await textOf(ask('/'))).toBe('1')
-    expect(await textOf(ask('/', { headers: { authorization: 'Bearer 1' } }))).toBe('2')
+  test.each(['authorization', 'cookie', 'x-user-id'])(
+    'does not answer a request with %s from what visitors got',
+    async (name) => {
+      const { ask } = await start(counting({ 'cache-control': 'max-age=60' }))
+      expect(await textOf(ask('/'))).toBe('1')
+      expect(await textOf(ask('/', { headers: { [name]: 'ada' } }))).toBe('2')
+      expect(await textOf(ask('/'))).toBe('1')
+    },
+  )
+
+  test.each([
+    [{ 'cache-control': 'public, max-age=60' }, '1 1 1'],
+    [{ 'cache-control': 's-maxage=60' }, '1 1 1'],
+    [{ 'cache-control': 'max-age=60', vary: 'Cookie' }, '1 2 1'],
+  ])('with %j, answers Ada, Bob and Ada with %s', async (headers, expected) => {
+    const { ask } = await start(counting(headers as Record<string, string>))
+    const as = (user: string) => textOf(ask('/', { headers: { cookie: `user=${user}` } }))
+    expect([await as('ada'), await as('bob'), await as('ada')].join(' ')).toBe(expected)
   })
 
   test('answers several at once where responses are not for all', async () => {
@@ -171,11 +194,10 @@ describe.each([
         'cache-control': 'max-age=60',
         etag: '"a"',
         'x-round': isKnown ? '2' : '1',
-        'set-cookie': 'id=7',
       }
       return new Response(isKnown ? null : 'body', {
         status: isKnown ? 304 : 200,
-        headers: isKnown ? own : { ...own, 'cache-control': 'public, max-age=60' },
+        headers: isKnown ? { ...own, 'set-cookie': 'id=7' } : own,
       })
     })
     await textOf(ask('/'))
@@ -186,6 +208,8 @@ describe.each([
       'body',
       '2',
     ])
+    const cookies = [confirmed, await ask('/')].map(({ headers }) => headers.get('set-cookie'))
+    expect(cookies).toEqual(['id=7', null])
     expect(called).toHaveBeenCalledTimes(2)
   })
 

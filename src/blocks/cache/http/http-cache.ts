@@ -33,7 +33,10 @@ export const httpCacheDefaults = {
   loadWait: '5m',
 } as const
 
-/** Keeps responses for as long as their own `Cache-Control` says (RFC 9111), for all clients. */
+/**
+ * Keeps responses for as long as their own `Cache-Control` says (RFC 9111). It never keeps one that sets a cookie, and shares
+ * one with requests that carry credentials only if it is `public`.
+ */
 export interface HttpCache {
   /** The cache's counters in this process. */
   readonly statistics: PageStatistics

@@ -4,12 +4,13 @@ import { errorText } from '../../../core/base/error-text.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
 import { settledWithin } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
+import { credentialsOf } from './audience.ts'
 import { replyFrom } from './conditions.ts'
-import { isForAuthorized, judge, usefulMs } from './freshness.ts'
+import { judge, usefulMs } from './freshness.ts'
 import { type HttpRequest, type HttpResponse, type ResponseHead, textOf } from './http-message.ts'
 import { type LoadEnd, PageLoad } from './page-load.ts'
 import type { PageStorage } from './page-storage.ts'
-import { matching, selectionOf, type StoredPage, type StoredResponse } from './stored-response.ts'
+import { matching, selectionOf, storedFor, type StoredPage, type StoredResponse } from './stored-response.ts'
 
 export interface PageCacheOptions {
   readonly maxBodyBytes: number
@@ -78,11 +79,11 @@ export class PageCache {
     const awaited = new Set<string>()
     for (;;) {
       const page = await this.#read(url)
-      const stored = storedFor(request, page)
-      const key = `${url}\n${selectionOf(page, request)}`
-      const running = this.#shared.get(key)
+      const stored = storedFor(page, request)
       const verdict = stored === undefined ? 'validate' : judge(stored, this.#world.clock.wallMs())
       if (stored !== undefined && verdict === 'fresh') return { reply: this.#reply(request, stored) }
+      const key = `${audienceKey(request)}\n${selectionOf(page, request)}`
+      const running = this.#shared.get(key)
       if (
         stored !== undefined &&
         verdict === 'stale-while-revalidate' &&
@@ -119,8 +120,9 @@ export class PageCache {
     return { ...reply, headers: { ...reply.headers, 'cache-status': 'althing; hit' } }
   }
 
-  #isOwn({ url, headers }: HttpRequest): boolean {
-    return this.#ownPages.has(url) || ownHeaders.some((name) => headers[name] !== undefined)
+  #isOwn(request: HttpRequest): boolean {
+    const { headers } = request
+    return this.#ownPages.has(audienceKey(request)) || ownHeaders.some((name) => headers[name] !== undefined)
   }
 
   /** `undefined`: the load takes too long to wait for. */
@@ -166,11 +168,11 @@ export class PageCache {
 
   async #settle(request: HttpRequest, { outcome, response, head }: LoadEnd): Promise<void> {
     if (response !== undefined) {
-      this.#ownPages.delete(request.url)
+      this.#ownPages.delete(audienceKey(request))
       await this.#store(request, response)
     }
     if (request.method === 'GET') {
-      if (outcome === 'own') this.#markOwn(request.url)
+      if (outcome === 'own') this.#markOwn(audienceKey(request))
       return
     }
     const hasChanged = head !== undefined && head.status >= 200 && head.status < 400
@@ -183,10 +185,10 @@ export class PageCache {
     if (this.#shared.get(key) === load) this.#shared.delete(key)
   }
 
-  #markOwn(url: string): void {
+  #markOwn(key: string): void {
     const [oldest] = this.#ownPages
     if (this.#ownPages.size >= ownPagesMax && oldest !== undefined) this.#ownPages.delete(oldest)
-    this.#ownPages.add(url)
+    this.#ownPages.add(key)
   }
 
   async #store(request: HttpRequest, response: StoredResponse): Promise<void> {
@@ -243,10 +245,9 @@ function keyOf(url: string): string {
   return url.length <= keyCharsMax ? url : createHash('sha256').update(url).digest('hex')
 }
 
-function storedFor(request: HttpRequest, page: StoredPage): StoredResponse | undefined {
-  const stored = matching(page, request)
-  const isAllowed = request.headers.authorization === undefined || (stored && isForAuthorized(stored.headers))
-  return isAllowed ? stored : undefined
+/** A page is often private for users and shared among visitors, so the two do not wait for each other's loads. */
+function audienceKey(request: HttpRequest): string {
+  return credentialsOf(request).length === 0 ? request.url : `user ${request.url}`
 }
 
 function unconditional(request: HttpRequest): HttpRequest {

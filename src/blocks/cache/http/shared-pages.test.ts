@@ -39,3 +39,36 @@ test('a response that a store cannot hold is sent and not kept', async () => {
   expect(calls).toBe(2)
   expect(log).not.toHaveBeenCalled()
 })
+
+test('the shared cache does not hold the cookie by which a page varies', async () => {
+  await using althing = await open('memory:')
+  const cache = althing.caches.open<SharedPage>('pages')
+  const headers = { 'cache-control': 'max-age=60', vary: 'Cookie' }
+  const ask = createHttpCache({ world: althing.world, cache }).fetch(() => new Response('page', { headers }))
+  await (await ask(new Request('http://localhost/', { headers: { cookie: 'session=hunter2' } }))).text()
+  await waitFor(async () => expect(await cache.get('http://localhost/')).toHaveLength(1))
+  expect(JSON.stringify(await cache.get('http://localhost/'))).not.toContain('hunter2')
+})
+
+test.each([
+  [{ 'cache-control': 'public, max-age=60' }, 'stored'],
+  [{ 'cache-control': 'public, max-age=60', 'set-cookie': ['session=ada'] }, 'new'],
+  [{ 'cache-control': 'max-age=60' }, 'new'],
+])(
+  'a page with %j, stored without a record of its cookie, gives a visitor the %s one',
+  async (headers, expected) => {
+    await using althing = await open('memory:')
+    const cache = althing.caches.open<SharedPage>('pages')
+    const times = {
+      bornAtMs: althing.world.clock.wallMs(),
+      freshMs: 600_000,
+      staleWhileRevalidateMs: 0,
+      staleIfErrorMs: 0,
+    }
+    await cache.set('http://localhost/', [
+      { status: 200, headers, body: btoa('stored'), selectedBy: {}, ...times },
+    ])
+    const ask = createHttpCache({ world: althing.world, cache }).fetch(() => new Response('new'))
+    expect(await (await ask(new Request('http://localhost/'))).text()).toBe(expected)
+  },
+)

@@ -1,4 +1,6 @@
+import { createHash } from 'node:crypto'
 import type { HttpHeaders } from '../../../core/contracts/http.ts'
+import { isCredential, isPublic, isShareable } from './audience.ts'
 import { formatHttpDate } from './http-date.ts'
 import { endToEnd, type HttpRequest, type HttpResponse, listOf, type ResponseHead } from './http-message.ts'
 import { type Lifetime, lifetimeOf } from './freshness.ts'
@@ -13,6 +15,9 @@ export interface StoredResponse extends HttpResponse, Lifetime {
 /** All that is stored of one URL, the newest first. */
 export type StoredPage = readonly StoredResponse[]
 
+/** Behind a proxy, these are part of the URL that the client asked for. */
+const forwarded = ['x-forwarded-host', 'x-forwarded-proto']
+
 export function storedResponse(
   request: HttpRequest,
   head: ResponseHead,
@@ -20,14 +25,13 @@ export function storedResponse(
   nowMs: number,
 ): StoredResponse {
   const { 'content-length': _, ...headers } = endToEnd(head.headers)
+  const varied = [...listOf(headers, 'vary'), ...forwarded, ...(isPublic(headers) ? [] : ['cookie'])]
   return {
     status: head.status,
     headers: headers.date === undefined ? { ...headers, date: formatHttpDate(nowMs) } : headers,
     body,
     ...lifetimeOf(headers, nowMs),
-    selectedBy: Object.fromEntries(
-      listOf(headers, 'vary').map((name) => [name.toLowerCase(), selecting(request, name)]),
-    ),
+    selectedBy: Object.fromEntries(varied.map((name) => [name.toLowerCase(), selecting(request, name)])),
   }
 }
 
@@ -54,13 +58,24 @@ export function matching(page: StoredPage, request: HttpRequest): StoredResponse
   )
 }
 
+/** The stored response that may answer this request. One that is not public must have recorded its cookie. */
+export function storedFor(page: StoredPage, request: HttpRequest): StoredResponse | undefined {
+  const allowed = page.filter(
+    ({ headers, selectedBy }) =>
+      isShareable(request, headers) && ('cookie' in selectedBy || isPublic(headers)),
+  )
+  return matching(allowed, request)
+}
+
 /** The values of the request by which the stored responses were chosen. */
 export function selectionOf(page: StoredPage, request: HttpRequest): string {
   const names = new Set(page.flatMap(({ selectedBy }) => Object.keys(selectedBy)))
   return [...names].map((name) => `${name}:${selecting(request, name)}`).join('\n')
 }
 
-/** Space around commas and the letters' case do not count in the headers that choose a response. */
+/** Space around commas and the letters' case do not count in the headers that choose a response. Credentials are hashed. */
 function selecting({ headers }: HttpRequest, name: string): string {
-  return listOf(headers, name.toLowerCase()).join(',')
+  const lower = name.toLowerCase()
+  const value = listOf(headers, lower).join(',')
+  return value !== '' && isCredential(lower) ? createHash('sha256').update(value).digest('base64url') : value
 }

@@ -1,0 +1,32 @@
+// Who may get a stored response. A response to a request with credentials is taken to be for that user, unless it says otherwise.
+import type { HttpHeaders } from '../../../core/contracts/http.ts'
+import { parseCacheControl } from './cache-directives.ts'
+import { type HttpRequest, listOf, textOf } from './http-message.ts'
+
+/** Headers that name a user or a tenant. A wrong guess only costs a miss. */
+const credentialName =
+  /^(?:cookie|authorization)$|api-?key|(?:^|-)(?:auth|token|jwt|session|user|userid|username|tenant)(?:-|$)/
+
+export function isCredential(name: string): boolean {
+  return name !== 'user-agent' && credentialName.test(name)
+}
+
+export function credentialsOf({ headers }: HttpRequest): readonly string[] {
+  return Object.keys(headers).filter((name) => headers[name] !== undefined && isCredential(name))
+}
+
+/** Whether the response says that all users may get it. */
+export function isPublic(headers: HttpHeaders): boolean {
+  const control = parseCacheControl(textOf(headers, 'cache-control'))
+  return control.public !== undefined || control['s-maxage'] !== undefined
+}
+
+/** Whether the cache may store a response for this request, or answer the request with it. */
+export function isShareable(request: HttpRequest, headers: HttpHeaders): boolean {
+  if (headers['set-cookie'] !== undefined) return false
+  const credentials = credentialsOf(request)
+  if (credentials.length === 0 || isPublic(headers)) return true
+  const varied = listOf(headers, 'vary').map((name) => name.toLowerCase())
+  // RFC 9111, 3.5 does not let `Vary` stand in for `public`.
+  return credentials.every((name) => name !== 'authorization' && varied.includes(name))
+}
