@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto'
 import { type ByteString, type KeySpan, prefixRange } from '../../core/base/bytes.ts'
 import { objectFromBytes } from '../../core/base/json-bytes.ts'
-import { nameRank } from '../../core/base/name-rank.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { keySegment } from '../../core/block/names.ts'
 
@@ -57,25 +56,6 @@ export function segmentOf(key: string): string {
   if (key.length > keyCharsMax || /\p{Surrogate}/u.test(key))
     throw invalidArgument('key', key, `1..${keyCharsMax} characters of well-formed text`)
   return `sha256:${createHash('sha256').update(key).digest('hex')}`
-}
-
-/** The key of a call of a wrapped function. Plain JSON would give every `Set`, `Map` or pattern the same one. */
-export function keyOfArguments(...given: readonly unknown[]): string {
-  return JSON.stringify(given, (_, value: unknown) => {
-    if (typeof value === 'bigint' || value instanceof RegExp)
-      return { [value.constructor.name]: String(value) }
-    if (typeof value === 'number' && !Number.isFinite(value)) return { Number: String(value) }
-    const hasEntries = value instanceof Map || value instanceof Set || value instanceof URLSearchParams
-    return hasEntries ? { [value.constructor.name]: [...value] } : value
-  })
-}
-
-/** The first function that a cache wraps has its arguments as the key. Others add a hash of their code, so they share no results with it. */
-export function defaultKeyOf(cache: object, call: (...given: never) => unknown): typeof keyOfArguments {
-  const code = `${call.name} ${String(call)}`
-  if (nameRank(cache, 'wrap', code) === 0) return keyOfArguments
-  const prefix = createHash('sha256').update(code).digest('hex').slice(0, 16)
-  return (...given) => prefix + keyOfArguments(...given)
 }
 
 /** What changed of a cache, told to all that have it open. */

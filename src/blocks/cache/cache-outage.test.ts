@@ -120,7 +120,7 @@ test('without a loader and the store, get misses and set keeps the value briefly
     const prices = opened<number>(app, {})
     bed.isolate('app')
     expect(await prices.get('tea')).toBeUndefined()
-    await prices.set('tea', 4)
+    expect(await prices.set('tea', 4)).toBe(false)
     expect(await prices.get('tea')).toBe(4)
     await expect(prices.set('tea', Number.NaN)).rejects.toMatchObject({ code: 'invalid-argument' })
     await expect(prices.delete('')).rejects.toMatchObject({ code: 'invalid-argument' })
@@ -132,6 +132,39 @@ test('without a loader and the store, get misses and set keeps the value briefly
       expect.objectContaining({ level: 'warn', message: expect.stringContaining('unsent invalidations') }),
     )
   }))
+
+test('set waits out a stall, and a later delete does not land before it', () =>
+  simulate(async (app, bed) => {
+    const prices = opened<number>(app, {})
+    await prices.set('milk', 1)
+    app.world.timers.after(2_000, bed.isolate('app'))
+    const changes = [prices.set('tea', 4), prices.set('coffee', 5), prices.delete('coffee')]
+    expect(await Promise.all(changes)).toEqual([true, true, false])
+    await sleep(app.world, 10_000)
+    const other = opened<number>(app, {})
+    expect([await other.get('tea'), await other.get('coffee')]).toEqual([4, undefined])
+  }))
+
+test('a delete does not overtake the set before it', () =>
+  simulate(async (app) => {
+    const prices = opened<number>(app, {})
+    await Promise.all([prices.set('tea', 4), prices.delete('tea')])
+    expect(await prices.get('tea')).toBeUndefined()
+  }))
+
+test.for([false, true])(
+  'with behind: %s, the writes of one process reach the source in their order',
+  (behind) =>
+    simulate(async (app) => {
+      const saved: number[] = []
+      const save = (_: string, value: number) => sleep(app.world, 50).then(() => saved.push(value))
+      const prices = opened<number>(app, { save, behind })
+      const values = [1, 2, 3, 4, 5, 6, 7, 8]
+      await Promise.all(values.map((value) => prices.set('tea', value)))
+      await sleep(app.world, 10_000)
+      expect([saved, await prices.get('tea')]).toEqual([values, 8])
+    }),
+)
 
 test('writes that need the store still fail', () =>
   simulate(async (app, bed) => {

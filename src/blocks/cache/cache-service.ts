@@ -3,7 +3,7 @@ import { withDefaults } from '../../core/base/with-defaults.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { healthOf } from '../../core/contracts/store-health.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
-import { leaseTtlMs } from '../../core/block/names.ts'
+import { leaseTtlMs, randomId } from '../../core/block/names.ts'
 import { ProcessReporter } from '../../core/block/process-reporter.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import { QueueService } from '../queues/queue-service.ts'
@@ -75,9 +75,13 @@ export class CacheService extends Service {
       this.held.delete(closed)
     }
     const openBehind = () => this.#writeBehind(name, options, shared)
+    const isRival = (call: object) => (other: TwoLevelCache<unknown>) =>
+      other.name === name && (other.wrapped.call ?? call) !== call
+    // Two functions may have the same code, such as bound methods. Then only a random stamp keeps them apart.
+    const saltFor = (call: object) => ([...this.#open].some(isRival(call)) ? randomId(world) : '')
     const cache = new TwoLevelCache<Value>(
       name,
-      { world, health: healthOf(store), feed: this.#feed, shared, openBehind, leave },
+      { world, health: healthOf(store), feed: this.#feed, shared, openBehind, leave, saltFor },
       options,
     )
     this.#open.add(cache as unknown as TwoLevelCache<unknown>)

@@ -114,8 +114,9 @@ export function newEntry<Value>(
   settings: CacheSettings<Value>,
   value: Value | undefined,
   { ttl, tags = [] }: KeepOptions,
+  stamp?: string,
 ): NewEntry {
   const usualMs = value === undefined || value === null ? settings.missTtlMs : settings.ttlMs
   const ttlMs = Math.floor(durationArgument('ttl', ttl ?? usualMs) * (1 - random.float() * settings.jitter))
-  return { value, ttlMs, extraMs: Math.max(settings.staleForMs, settings.graceForMs), tags }
+  return { value, ttlMs, extraMs: Math.max(settings.staleForMs, settings.graceForMs), tags, stamp }
 }

@@ -128,7 +128,7 @@ export interface WarmOptions extends GetOptions {
 }
 
 export interface WrapOptions<Arguments extends readonly unknown[]> extends KeepOptions {
-  /** Computes the cache key from the function's arguments. Default: the arguments as JSON. */
+  /** Computes the cache key from the function's arguments. Default: the arguments as JSON, if that shows all of them. */
   readonly key?: (...given: Arguments) => string
 }
 
@@ -197,14 +197,15 @@ export interface Cache<Value> extends AsyncDisposable {
     options?: SetOptions,
   ): Promise<Value | Loaded>
   /**
-   * Caches a value. If the cache has a `save` function, it also writes the value to its source.
+   * Caches a value. If the cache has a `save` function, it also writes the value to its source. Returns
+   * false if the store is down: the old value is then deleted later, and other processes do not get the new one.
    *
    * @example
    * ```ts
    * await althing.caches.open<number>('prices').set('book', 12, { ttl: '1h', tags: ['books'] })
    * ```
    */
-  set(key: string, value: Value, options?: SetOptions & Fenced): Promise<void>
+  set(key: string, value: Value, options?: SetOptions & Fenced): Promise<boolean>
   /**
    * Deletes an entry in all processes, and returns whether it existed. The result of a load in flight is not
    * cached. During an outage it returns false, and the deletion is sent later.
@@ -228,6 +229,8 @@ export interface Cache<Value> extends AsyncDisposable {
   warm(keys: Iterable<string>, options?: WarmOptions): Promise<void>
   /**
    * Returns a memoized version of a function, which keeps its results in this cache.
+   * @throws `conflict` if the cache already wraps another function without a `key`. A call rejects with
+   * `invalid-argument` if there is no `key` and JSON cannot show an argument, such as a `Request`.
    *
    * @example
    * ```ts

@@ -3,6 +3,7 @@ import type { AdmissionQueue } from '../../core/admission/admission-queue.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { LazySignal } from '../../core/base/lazy-signal.ts'
+import { maskedPath } from '../../core/base/masking.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { isAbortOf, logUserError } from '../../core/contracts/log-user-error.ts'
@@ -19,6 +20,7 @@ import type { KeyClaim, NewEntry, SharedLevel } from './shared-entries.ts'
 import type { FoundEntry, Reading } from './stored-entries.ts'
 import type { StoreWait } from './store-wait.ts'
 import type { UnsentInvalidations } from './unsent-invalidations.ts'
+import type { WrappedFunction } from './wrapped-function.ts'
 
 export interface Fetched<Value> {
   readonly value: Value | undefined
@@ -38,6 +40,7 @@ export interface FlightParts<Value> {
   readonly local: LocalEntries<Value>
   readonly unsent: UnsentInvalidations
   readonly wait: StoreWait
+  readonly wrapped: WrappedFunction
   readonly counts: Record<'loads' | 'loadsAlone' | 'loadsFailed', number>
 }
 
@@ -60,6 +63,11 @@ const looks = { minMs: 100, maxMs: 1_000 }
 /** After a failed load the source is left alone so long, if there is a value that can be served. */
 const restMs = 1_000
 const maxOverdueKeys = 1_000
+
+/** An entry of another shape or function counts as one that ended long ago: a load replaces it. */
+function unusable<Value>(found: FoundEntry<Value>): FoundEntry<Value> {
+  return { ...found, value: undefined, ageMs: Infinity }
+}
 
 /**
  * One value on its way to all callers in this process that ask for it at the same time.
@@ -170,7 +178,7 @@ export class Flight<Value> {
 
   /** Until there is a value, or it is ours to load. */
   async #look(): Promise<Fetched<Value> | Loading<Value>> {
-    const { world, settings, feed, shared, local } = this.#parts
+    const { world, settings, feed, shared, local, wrapped } = this.#parts
     const { key, isRefresh } = this.#request
     let endMs = this.#startedMs + settings.waitTimeoutMs
     const backoff = new Backoff(world.random, looks)
@@ -194,7 +202,7 @@ export class Flight<Value> {
         }
         const { isTaken } = reading
         const found = reading.found && settings.parse ? await this.#parsed(reading.found) : reading.found
-        former = found && local.entryOf(found, asOfMs, epoch)
+        former = found && local.entryOf(wrapped.disowns(found) ? unusable(found) : found, asOfMs, epoch)
         // It was changed while the answer was on its way.
         const isOutdated: boolean = reading.revision < this.#changedInLookAt
         canClaim = this.#canLoad && !isOutdated
@@ -216,12 +224,11 @@ export class Flight<Value> {
     return {}
   }
 
-  /** An entry of another shape counts as one that ended long ago: a load replaces it. */
   async #parsed(found: FoundEntry<Value>): Promise<FoundEntry<Value>> {
     try {
       return { ...found, value: await this.#parts.settings.parse?.(found.value) }
     } catch {
-      return { ...found, value: undefined, ageMs: Infinity }
+      return unusable(found)
     }
   }
 
@@ -284,7 +291,7 @@ export class Flight<Value> {
   }
 
   async #load({ claim, former }: Loading<Value>): Promise<Fetched<Value>> {
-    const { world, settings, counts } = this.#parts
+    const { world, settings, counts, wrapped } = this.#parts
     const { key, load, isRefresh } = this.#request
     if (load === undefined || (isRefresh && claim === undefined)) return { value: undefined, from: 'nowhere' }
     let keep = this.#request.keep
@@ -321,7 +328,7 @@ export class Flight<Value> {
       counts.loadsFailed++
       return await this.#failed(error, { claim, former })
     }
-    await this.#keep(value, newEntry(world, settings, stored, keep), claim, startedMs)
+    await this.#keep(value, newEntry(world, settings, stored, keep, wrapped.stamp), claim, startedMs)
     return { value, from: 'load' }
   }
 
@@ -336,7 +343,7 @@ export class Flight<Value> {
         'warn',
         "a cache's load function threw; any waiting callers get the stale value",
         error,
-        { cache: name, key: this.#request.key },
+        { cache: name, key: maskedPath(this.#request.key) },
       )
     if (spared !== undefined) return spared
     throw error
@@ -401,7 +408,7 @@ export class Flight<Value> {
       if (settings.isStoreOptional && isOutage(error)) {
         reportFailure(world, message, error)
         keepAlone()
-      } else world.logger.log('warn', message, { key, error: String(error) })
+      } else world.logger.log('warn', message, { key: maskedPath(key), error: String(error) })
     }
   }
 

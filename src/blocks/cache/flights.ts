@@ -1,4 +1,5 @@
 import { AdmissionQueue } from '../../core/admission/admission-queue.ts'
+import { maskedPath } from '../../core/base/masking.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import { withoutDeadline } from '../../core/block/call-scope.ts'
@@ -46,7 +47,7 @@ export class Flights<Value> {
         'warn',
         'could not refresh a cached value; the old value is served until it expires',
         error,
-        { cache: name, key },
+        { cache: name, key: maskedPath(key) },
       )
     })
   }

@@ -28,7 +28,7 @@ type Parts = Pick<SharedEntriesParts, 'store' | 'world' | 'claimTtlMs'>
 /**
  * The shared level on plain keys. All that concerns one key is in one partition:
  *
- *     c/CACHE/KEY   the entry: time written, ttl, job, tags, a space, and the value's JSON
+ *     c/CACHE/KEY   the entry: time written, ttl (perhaps with `.STAMP`), job, tags, a space, and the value's JSON
  *     l/CACHE/KEY   the claim to load or write it
  *     l/CACHE       the set of claimed keys
  *     t/CACHE/TAG   the set of keys with the tag
@@ -70,8 +70,10 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
     this.#missesInARow = 0
     const value = at + 1 === text.length ? undefined : (parseExactJson(text.slice(at + 1), 'store') as Value)
     const ageMs = Math.max(0, this.#parts.world.clock.wallMs() - Number.parseInt(written, 36))
+    const dot = ttl.indexOf('.')
+    const stamp = dot < 0 ? undefined : ttl.slice(dot + 1)
     return {
-      found: { value, revision, ageMs, ttlMs: Number.parseInt(ttl, 36) },
+      found: { value, revision, ageMs, ttlMs: Number.parseInt(ttl, 36), stamp },
       revision,
       isTaken: false,
       job,
@@ -372,7 +374,8 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
       )
     const tags = entry.tags.map((tag) => keySegment('tag', tag))
     const times = `${Math.floor(this.#parts.world.clock.wallMs()).toString(36)},${entry.ttlMs.toString(36)}`
-    const header = [times, job, ...(this.#keys.mayEvict && job === '' ? tags : [])].join(',')
+    const stamp = entry.stamp === undefined ? '' : `.${entry.stamp}`
+    const header = [times + stamp, job, ...(this.#keys.mayEvict && job === '' ? tags : [])].join(',')
     const ttlMs = entry.ttlMs + entry.extraMs
     return [
       {

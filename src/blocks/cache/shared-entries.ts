@@ -38,6 +38,8 @@ export interface NewEntry {
   /** It can be of use so long after its ttl. */
   readonly extraMs: number
   readonly tags: readonly string[]
+  /** Of the wrapped function that has made the value. */
+  readonly stamp?: string | undefined
 }
 
 export interface SharedEntriesParts {
@@ -179,8 +181,13 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
   }
 
   /** Throws `invalid-argument` for what JSON would lose. */
-  #writes(key: string, { value, ttlMs, tags }: NewEntry, lease: LeaseId, job?: string): readonly Operation[] {
-    const stored: StoredEntry = { value, writtenAtMs: this.#parts.world.clock.wallMs(), ttlMs, job }
+  #writes(
+    key: string,
+    { value, ttlMs, tags, stamp }: NewEntry,
+    lease: LeaseId,
+    job?: string,
+  ): readonly Operation[] {
+    const stored: StoredEntry = { value, writtenAtMs: this.#parts.world.clock.wallMs(), ttlMs, job, stamp }
     const then: Operation[] = [
       { op: 'put', key: this.keys.entry(key), value: plainCodec.encode(stored), lease },
       { op: 'delete', key: this.keys.load(key) },

@@ -14,6 +14,8 @@ export interface StoredEntry {
   readonly ttlMs: number
   /** The job that is to write it to the source. Until then it stays. */
   readonly job?: string
+  /** Of the wrapped function that has made the value. */
+  readonly stamp?: string | undefined
 }
 
 export interface FoundEntry<Value> {
@@ -21,6 +23,7 @@ export interface FoundEntry<Value> {
   readonly revision: number
   readonly ageMs: number
   readonly ttlMs: number
+  readonly stamp?: string | undefined
 }
 
 export interface Reading<Value> {
@@ -121,9 +124,9 @@ export class StoredEntries<Value> {
   /** What is no entry counts as one that ended long ago: a load replaces it. */
   protected found(kv: KeyValue | undefined): FoundEntry<Value> | undefined {
     if (kv === undefined) return undefined
-    const { value, writtenAtMs, ttlMs } = storedEntry(kv.value)
+    const { value, writtenAtMs, ttlMs, stamp } = storedEntry(kv.value)
     const ageMs = Math.max(0, this.#world.clock.wallMs() - writtenAtMs)
-    return { value: value as Value | undefined, revision: kv.modRevision, ageMs, ttlMs }
+    return { value: value as Value | undefined, revision: kv.modRevision, ageMs, ttlMs, stamp }
   }
 }
 

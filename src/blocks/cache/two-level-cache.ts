@@ -1,16 +1,17 @@
 import { withTimeout } from '../../core/block/call-limit.ts'
 import { checkOptionNames } from '../../core/contracts/call-options.ts'
 import { Backoff } from '../../core/base/backoff.ts'
+import { KeyOrder } from '../../core/base/key-order.ts'
 import { AlthingError, invalidArgument, refusal, isAlthingError } from '../../core/contracts/errors.ts'
 import type { WriteOptions } from '../../core/contracts/store.ts'
-import { abortedError, pause } from '../../core/contracts/waiting.ts'
+import { abortedError, pause, settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
 import type { HealthView } from '../../core/contracts/store-health.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { cacheSettings, type CacheSettings, keptAs, newEntry } from './cache-settings.ts'
 import { isOutage } from '../../core/block/last-known.ts'
 import { asStored, storedJson, valueDialects } from '../../core/contracts/values.ts'
-import { type CacheChange, defaultKeyOf } from './cache-keys.ts'
+import type { CacheChange } from './cache-keys.ts'
 import type {
   Cache,
   CacheOptions,
@@ -25,10 +26,12 @@ import type {
 import type { ChangeFeed } from './change-feed.ts'
 import { Flights } from './flights.ts'
 import { HotKeys } from './hot-keys.ts'
+import { keyOfArguments } from './key-of-arguments.ts'
 import { LocalEntries, type LocalEntry } from './local-entries.ts'
 import type { KeyClaim, NewEntry, SharedLevel } from './shared-entries.ts'
 import { StoreWait } from './store-wait.ts'
 import { type Invalidation, UnsentInvalidations } from './unsent-invalidations.ts'
+import { WrappedFunction } from './wrapped-function.ts'
 import type { WriteBehind } from './write-behind.ts'
 
 export interface TwoLevelCacheParts<Value> {
@@ -39,6 +42,7 @@ export interface TwoLevelCacheParts<Value> {
   /** Called once the options are known to be right. */
   openBehind(): WriteBehind<Value> | undefined
   leave(cache: object): void
+  saltFor(call: object): string
 }
 
 const getOptionNames = ['signal', 'timeout']
@@ -49,6 +53,8 @@ const writerLooks = { minMs: 20, maxMs: 500 }
 /** Serves hits from the local level, leaves misses to its {@link Flights}, and tells both about each change. */
 export class TwoLevelCache<Value> implements Cache<Value> {
   readonly name: string
+  readonly wrapped = new WrappedFunction()
+  readonly #order = new KeyOrder()
   readonly #parts: TwoLevelCacheParts<Value>
   readonly #settings: CacheSettings<Value>
   readonly #local: LocalEntries<Value>
@@ -78,7 +84,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     this.#settings = settings
     this.#local = new LocalEntries({ world, feed, settings }, options.memory)
     this.#hotKeys = new HotKeys(world.clock)
-    this.#unsent = new UnsentInvalidations(world, name, shared)
+    this.#unsent = new UnsentInvalidations(world, name, shared, this.#order)
     const isBrief = settings.isStoreOptional && options.waitTimeout === undefined
     this.#wait = new StoreWait(world, isBrief ? parts.health : undefined, feed)
     this.#flights = new Flights({
@@ -89,6 +95,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
       local: this.#local,
       unsent: this.#unsent,
       wait: this.#wait,
+      wrapped: this.wrapped,
       settings,
       counts: this.#counts,
     })
@@ -120,27 +127,56 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     return (await this.#fetched(key, load, options)) as Value | Loaded
   }
 
-  async set(key: string, value: Value, options: SetOptions & WriteOptions = {}): Promise<void> {
+  async set(key: string, value: Value, options: SetOptions & WriteOptions = {}): Promise<boolean> {
     this.#assertOpen()
     const { world } = this.#parts
     const { parse, save } = this.#settings
     checkOptionNames(options, [...setOptionNames, 'fence'])
     const entry = newEntry(world, this.#settings, value, keptAs({}, options))
     const asRead = (): Value => asStored(value, valueDialects.internal)
-    const parsed = parse && (await parse(asRead()))
-    const put = (call: WriteOptions) => this.#put(key, entry, call)
-    if (save !== undefined) return await this.#within(options, put)
+    let parsed: Value | undefined
+    const put = async (call: WriteOptions): Promise<true> => {
+      parsed = parse && (await parse(asRead()))
+      await this.#put(key, entry, call)
+      return true
+    }
+    if (save !== undefined) return await this.#saving(key, options, put)
     const startedMs = world.clock.monotonicMs()
     const number = this.#changes + 1
-    if (await this.#invalidating({ key }, options, (call) => put(call).then(() => true))) return
+    if (await this.#invalidating({ key }, options, put, true)) return true
     storedJson('value', value, valueDialects.store)
     // A change that began meanwhile may concern this key.
     if (entry.ttlMs >= 1 && number === this.#changes)
       this.#local.putAlone(key, parsed ?? asRead(), entry.ttlMs, startedMs)
+    return false
+  }
+
+  /** Runs a write to the source after this process's earlier writes of the key. */
+  async #saving<T>(
+    key: string,
+    options: WriteOptions,
+    write: (call: WriteOptions) => Promise<T>,
+  ): Promise<T> {
+    const { before, end } = this.#order.enter(key)
+    const waitFor = async (earlier: Promise<unknown>): Promise<void> => {
+      let isOver = false
+      const over = earlier.then(() => (isOver = true))
+      await settledWithin(this.#parts.world, over, this.#settings.waitTimeoutMs)
+      if (!isOver) throw this.#writerTimeout(key)
+    }
+    try {
+      return await this.#within(options, async (call) => {
+        // The user's `save` may hang, but every call to the store ends.
+        if (before !== undefined) await untilAborted(this.#behind ? before : waitFor(before), call.signal)
+        return await write(call)
+      })
+    } finally {
+      end()
+    }
   }
 
   #within<T>({ signal, timeout, fence }: WriteOptions, work: (call: WriteOptions) => Promise<T>): Promise<T> {
-    const limits = { signal, timeout: timeout }
+    const limits = { signal, timeout }
     return withTimeout(this.#parts.world, limits, (either) => work({ signal: either, fence }))
   }
 
@@ -183,26 +219,39 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     await this.#invalidating({}, options, (call) => this.#changingAll(() => this.#parts.shared.clear(call)))
   }
 
-  /** Resolves with `undefined` if the store is away and the invalidation is left for later. A fence needs the store. */
+  /**
+   * Resolves with `undefined` if the store is away and the invalidation is left for later. A fence needs the store.
+   * `hasValue`: only a deletion can be sent later, so the change waits out a stall.
+   */
   async #invalidating<Result>(
     what: Invalidation,
     options: WriteOptions,
     change: (call: WriteOptions) => Promise<Result>,
+    hasValue = false,
   ): Promise<Result | undefined> {
     this.#changes++
-    if (!this.#settings.isStoreOptional || options.fence !== undefined)
-      return await this.#within(options, change)
+    const { isStoreOptional, save } = this.#settings
+    // A write-through `save` may itself invalidate. Its claim orders it with deletions.
+    const turn = isStoreOptional && save ? undefined : this.#order.enter('key' in what ? what.key : undefined)
+    const inTurn = async (call: WriteOptions): Promise<Result> => {
+      if (turn?.before !== undefined) await untilAborted(turn.before, call.signal)
+      return await change(call)
+    }
+    const briefly = (call: WriteOptions) => this.#wait.forChange(call.signal, (signal) => inTurn({ signal }))
+    const needsStore = !isStoreOptional || options.fence !== undefined
     try {
-      return await this.#unsent.settling(what, () =>
-        this.#within(options, (call) => this.#wait.forChange(call.signal, (signal) => change({ signal }))),
-      )
+      if (needsStore) return await this.#within(options, inTurn)
+      return await this.#unsent.settling(what, () => this.#within(options, hasValue ? inTurn : briefly))
     } catch (error) {
+      if (needsStore) throw error
       const isInDoubt = isAlthingError(error) && error.outcome === 'unknown'
       if (this.#isClosed || !(isInDoubt || isOutage(error) || isAlthingError(error, 'no-space'))) throw error
       this.#unsent.add(what)
       this.#doubt('key' in what ? what.key : undefined)
       if (!isOutage(error) || (options.timeout !== undefined && isAlthingError(error, 'timeout'))) throw error
       return undefined
+    } finally {
+      turn?.end()
     }
   }
 
@@ -233,9 +282,16 @@ export class TwoLevelCache<Value> implements Cache<Value> {
 
   wrap<Arguments extends readonly unknown[], Result extends Value | undefined>(
     call: (...given: Arguments) => Result | Promise<Result>,
-    { key = defaultKeyOf(this, call), ...keep }: WrapOptions<Arguments> = {},
+    options: WrapOptions<Arguments> = {},
   ): (...given: Arguments) => Promise<Result> {
-    checkOptionNames(keep, ['key', 'ttl', 'tags'])
+    checkOptionNames(options, ['key', 'ttl', 'tags'])
+    const { key = keyOfArguments, ...keep } = options
+    if (typeof call !== 'function') throw invalidArgument('call', call, 'a function')
+    if (typeof key !== 'function') throw invalidArgument('key', key, 'a function that gets the arguments')
+    if (options.key === undefined && this.wrapped.call !== call) {
+      this.wrapped.take(this.name, call, this.#parts.saltFor(call))
+      this.#local.clear()
+    }
     return async (...given) =>
       (await this.getOrLoad<Result>(key(...given), () => call(...given), keep)) as Result
   }
@@ -357,9 +413,13 @@ export class TwoLevelCache<Value> implements Cache<Value> {
       if (claim !== undefined) return claim
       await pause(world, backoff.nextMs(), call.signal, true)
     }
-    throw new AlthingError(
+    throw this.#writerTimeout(key)
+  }
+
+  #writerTimeout(key: string): AlthingError {
+    return new AlthingError(
       'timeout',
-      `timed out after ${waitTimeoutMs} ms waiting for another writer of the cache key "${key}"`,
+      `timed out after ${this.#settings.waitTimeoutMs} ms waiting for another writer of the cache key "${key}"`,
       {
         outcome: 'none',
         details: { key },

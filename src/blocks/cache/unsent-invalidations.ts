@@ -1,5 +1,6 @@
 import { detached } from '../../core/base/async-context.ts'
 import { Backoff } from '../../core/base/backoff.ts'
+import type { KeyOrder } from '../../core/base/key-order.ts'
 import { keySegment } from '../../core/block/names.ts'
 import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { pause, settledWithin } from '../../core/contracts/waiting.ts'
@@ -22,16 +23,18 @@ export class UnsentInvalidations {
   readonly #world: World
   readonly #name: string
   readonly #shared: SharedLevel<unknown>
+  readonly #order: KeyOrder
   readonly #keys = new Map<string, Invalidation>()
   /** Tags, and `''` for all entries. A tag's keys are unknown here, so it covers every key. */
   readonly #wide = new Map<string, Invalidation>()
   readonly #closing = new AbortController()
   #sending: Promise<void> | undefined
 
-  constructor(world: World, name: string, shared: SharedLevel<unknown>) {
+  constructor(world: World, name: string, shared: SharedLevel<unknown>, order: KeyOrder) {
     this.#world = world
     this.#name = name
     this.#shared = shared
+    this.#order = order
   }
 
   /** Whether the shared level may hold an outdated value of this key. */
@@ -94,10 +97,21 @@ export class UnsentInvalidations {
     this.#sending = undefined
   }
 
-  readonly #send = (what: Invalidation): Promise<unknown> =>
-    this.settling<unknown>(what, () => {
-      const call = { signal: this.#closing.signal }
-      if ('key' in what) return this.#shared.delete(what.key, call)
-      return 'tag' in what ? this.#shared.deleteTagged(what.tag, call) : this.#shared.clear(call)
-    })
+  /** It follows the changes in flight, which may make it needless. */
+  readonly #send = async (what: Invalidation): Promise<void> => {
+    const [unsent, id] = this.#placeOf(what)
+    const { before, end } = this.#order.enter('key' in what ? what.key : undefined)
+    try {
+      await before
+      if (unsent.get(id) === what) await this.settling(what, () => this.#invalidate(what))
+    } finally {
+      end()
+    }
+  }
+
+  #invalidate(what: Invalidation): Promise<unknown> {
+    const call = { signal: this.#closing.signal }
+    if ('key' in what) return this.#shared.delete(what.key, call)
+    return 'tag' in what ? this.#shared.deleteTagged(what.tag, call) : this.#shared.clear(call)
+  }
 }

@@ -1,9 +1,8 @@
 // These wrap the method itself, so they work on providers and job handlers as well as on routes.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { HttpException, Inject } from '@nestjs/common'
-import { nameRank } from '../../core/base/name-rank.ts'
 import type { Cache, WrapOptions } from '../../blocks/cache/cache-types.ts'
-import { keyOfArguments } from '../../blocks/cache/cache-keys.ts'
+import { keyOfArguments } from '../../blocks/cache/key-of-arguments.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import { assertKnownOptions, warnOnce } from '../../core/contracts/known-options.ts'
 import type { Lock } from '../../blocks/locks/lock-types.ts'
@@ -25,8 +24,10 @@ interface CachedMethod {
 }
 
 const cachedKey = 'althing/cached'
-/** For each cache, the methods that several classes have under one name. */
-const clashes = new WeakMap<object, Set<string>>()
+/** For each cache and method's name, the one instance that has the method, or `null` if there are several. */
+const owners = new WeakMap<object, Map<string, object | null>>()
+/** Classes that NestJS creates for each request or consumer. */
+const scopedClasses = new WeakSet<object>()
 const locks = new AsyncLocalStorage<Lock>()
 
 /** Injects a queue of `AlthingModule.forFeature`. */
@@ -73,7 +74,10 @@ export function currentLock(): Lock {
   return lock
 }
 
-/** Keeps the method's results in a cache of `AlthingModule.forFeature`. The default key is the method's name with its arguments. */
+/**
+ * Keeps the method's results in a cache of `AlthingModule.forFeature`. The default key is the method's name with its arguments.
+ * That cannot tell instances apart, so a class that has several is cached only with a `key`.
+ */
 export function Cached<Given extends readonly unknown[]>(
   cache: string,
   options: WrapOptions<Given> = {},
@@ -95,13 +99,15 @@ export function Cached<Given extends readonly unknown[]>(
   }
 }
 
-/** Finds classes of one name before either can get the other's results. */
+/** Finds instances under one name before either can get the other's results. */
 export function findCachedClashes(instances: readonly unknown[]): void {
   for (const instance of instances) {
     if (typeof instance !== 'object' || instance === null) continue
     for (const { cache, method } of cachedOf(instance)) {
       const values = Reflect.get(instance, Symbol.for(cacheToken(cache))) as object | undefined
-      isAmbiguous(values ?? instances, cache, methodName(instance, method), instance.constructor)
+      // For a scoped class, NestJS lists a placeholder into which nothing was injected.
+      if (values === undefined) scopedClasses.add(instance.constructor)
+      isAmbiguous(values ?? instances, cache, methodName(instance, method), instance)
     }
   }
 }
@@ -110,16 +116,19 @@ function cachedOf(target: object): readonly CachedMethod[] {
   return (metadata().getMetadata(cachedKey, target) as readonly CachedMethod[] | undefined) ?? []
 }
 
-/** Numbering the classes would not do: after a release that reorders them, one would read the other's entries. */
-function isAmbiguous(values: object, cache: string, method: string, owner: object): boolean {
-  if (nameRank(values, `${method} ${cache}`, owner) === 0) return clashes.get(values)?.has(method) === true
-  clashes.set(values, (clashes.get(values) ?? new Set<string>()).add(method))
-  warnOnce(
-    'ALTHING_AMBIGUOUS_CACHE_KEY',
-    `${method} ${cache}`,
-    `two classes have @Cached('${cache}') on ${method}, so neither is cached: rename one, or give it a key or another cache`,
-  )
-  return true
+/** Numbering the instances would not do: after a release that reorders them, one would read the other's entries. */
+function isAmbiguous(values: object, cache: string, method: string, instance: object): boolean {
+  const known = owners.get(values) ?? new Map<string, object | null>()
+  const isOnly =
+    (!known.has(method) || known.get(method) === instance) && !scopedClasses.has(instance.constructor)
+  owners.set(values, known.set(method, isOnly ? instance : null))
+  if (!isOnly)
+    warnOnce(
+      'ALTHING_AMBIGUOUS_CACHE_KEY',
+      `${method} ${cache}`,
+      `several instances or classes have @Cached('${cache}') on ${method}, so none is cached: give it a key that names all that its result depends on`,
+    )
+  return !isOnly
 }
 
 function methodName(instance: object, key: string | symbol): string {
@@ -149,13 +158,7 @@ function wrapping<Injected, Given extends readonly unknown[]>(
           'invalid-argument',
           `${method} needs the ${token}, which was not injected: let NestJS create the class instead of calling new`,
         )
-      return await around(
-        injected,
-        given,
-        () => Reflect.apply(original, this, given),
-        method,
-        this.constructor,
-      )
+      return await around(injected, given, () => Reflect.apply(original, this, given), method, this)
     }
     // Decorators below this one, such as `@Get`, have marked the function.
     for (const each of metadata().getOwnMetadataKeys(original))

@@ -2,7 +2,7 @@ import { ContextIdFactory } from '@nestjs/core'
 import { refusal } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { settledWithin } from '../../core/contracts/waiting.ts'
-import { cronDefinition } from '../../blocks/cron/cron-definition.ts'
+import { cronDefinition, statedSchedule } from '../../blocks/cron/cron-definition.ts'
 import type { ScheduleOptions } from '../../blocks/cron/cron-types.ts'
 import type { ProcessOptions, Queue } from '../../blocks/queues/queue.ts'
 import type { WorkflowOptions } from '../../blocks/workflows/engine/workflow-options.ts'
@@ -51,7 +51,7 @@ export function Process(queue: string, options: ProcessOptions = {}): MethodDeco
  * invalid.
  */
 export function Cron(options: CronOptions): MethodDecorator {
-  cronDefinition({ ...options, run: () => {} })
+  cronDefinition(statedSchedule({ ...options, run: () => {} }))
   return (target, method) => addDuty(target, { method, cron: options })
 }
 

@@ -76,11 +76,14 @@ export const undeliveredTell: Scenario = {
   },
 }
 
+/** The code is the same for each sign, so a cache takes these for one function. */
+const squareOf = (sign: number) => async (n: number) => sign * n * n
+
 export const cache: Scenario = {
   async begin({ caches }) {
     const users = caches.open('users', { ttl: century })
     for (const key of awkwardKeys) await users.set(key, { key }, { tags: key === '7' ? ['süd'] : [] })
-    await caches.open('squares', { ttl: century }).wrap(async (n: number) => n * n)(12)
+    await caches.open('squares', { ttl: century }).wrap(squareOf(1))(12)
   },
   async resume({ caches }) {
     const options = { ttl: century, waitTimeout: '5m' } as const
@@ -88,7 +91,7 @@ export const cache: Scenario = {
     for (const key of awkwardKeys) assert.deepEqual(await users.get(key), { key })
     await users.invalidateTag('süd')
     assert.deepEqual([await users.get('7'), await users.get('007')], [undefined, { key: '007' }])
-    assert.equal(await caches.open('squares', options).wrap(async (n: number) => -n)(12), 144)
+    assert.equal(await caches.open('squares', options).wrap(squareOf(-1))(12), 144)
   },
 }
 
