@@ -54,14 +54,25 @@ export function nodeMiddlewareOf<Native extends IncomingMessage>(
   return Object.assign(middleware, guard.drainable)
 }
 
-export function webRequestOf(request: IncomingMessage & { readonly originalUrl?: string }): WebRequest {
+/** `native`: the framework's request, if that is another object. */
+export function webRequestOf(
+  request: IncomingMessage & { readonly originalUrl?: string },
+  native: object = request,
+): WebRequest {
   return {
     method: request.method ?? 'GET',
     // Where the middleware is mounted at a path, frameworks cut that off.
     target: request.originalUrl ?? request.url ?? '/',
     headers: request.headers,
     remoteAddress: request.socket.remoteAddress ?? '',
+    frameworkIp: frameworkIpOf(request, native),
   }
+}
+
+/** Express and Fastify compute `ip` on each use, from their own settings for proxies. */
+export function frameworkIpOf(request: IncomingMessage, native: object): string | undefined {
+  const ip = request.headers?.['x-forwarded-for'] === undefined ? undefined : (native as { ip?: unknown }).ip
+  return typeof ip === 'string' ? ip : undefined
 }
 
 export function webClientOf(response: ServerResponse): WebClient {

@@ -74,6 +74,46 @@ test('a client gets no new limit from another port, or another address of its IP
   expect(statuses).toEqual([200, 429, 200, 429, 200])
 })
 
+const oncePerHour = { calls: 1, every: '1h' } as const
+const behindProxy: Record<string, (althing: Althing, isTrusted: boolean) => Promise<string>> = {
+  Express: (althing, isTrusted) =>
+    urlOf(
+      express()
+        .set('trust proxy', isTrusted ? 'loopback' : false)
+        .use(createMiddleware({ althing, limit: oncePerHour }), (_, response) => response.end()),
+    ),
+  async Fastify(althing, isTrusted) {
+    const app = fastify({ trustProxy: isTrusted && '127.0.0.1', forceCloseConnections: true })
+    onTestFinished(() => app.close())
+    app.register(forFastify({ althing, limit: oncePerHour })).get('/', async () => 'in')
+    return await app.listen({ host: '127.0.0.1', port: 0 })
+  },
+  'Hono in Express'(althing, isTrusted) {
+    const app = new Hono()
+      .use(forHono({ althing, limit: oncePerHour }))
+      .get('/', (context) => context.text('in'))
+    const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false })
+    return urlOf(
+      express()
+        .set('trust proxy', isTrusted ? 'loopback' : false)
+        .use(listener),
+    )
+  },
+}
+
+test.each(Object.entries(behindProxy))('%s decides whether a limit believes a proxy', async (_, start) => {
+  const althing = await opened()
+  using log = vi.spyOn(althing.world.logger, 'log').mockReturnValue()
+  for (const isTrusted of [true, false]) {
+    const url = await start(althing, isTrusted)
+    const statuses = []
+    for (const client of ['192.0.2.1', '192.0.2.2', '192.0.2.3, 192.0.2.1:80'])
+      statuses.push((await fetch(url, { headers: { 'x-forwarded-for': client } })).status)
+    expect(statuses).toEqual([200, isTrusted ? 200 : 429, 429])
+    expect(log.mock.calls.filter(([, text]) => text.includes('share one'))).toHaveLength(isTrusted ? 0 : 1)
+  }
+})
+
 // fastify-rate-limit#131
 test('a route of Fastify that also answers HEAD counts each request once', async () => {
   const app = fastify({ exposeHeadRoutes: true })
@@ -229,4 +269,19 @@ test("idempotency on an Express route leaves the handler's request types alone",
   })
   const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{"seat":"A1"}' }
   expect(await (await fetch(`${await urlOf(app)}/7`, request)).json()).toEqual(['7', 'A1'])
+})
+
+test.each(['Express', 'Hono'])('%s replays an idempotent answer without its cookie', async (framework) => {
+  const options = { althing: await opened(), caller: () => 'ada' }
+  const headers = { 'set-cookie': 'session=1' }
+  const hono = new Hono().post('/', honoIdempotency(options), () => new Response('paid', { headers }))
+  const url = await urlOf(
+    framework === 'Hono'
+      ? getRequestListener(hono.fetch, { overrideGlobalObjects: false })
+      : express().post('/', createIdempotency(options), (_, response) => response.set(headers).send('paid')),
+  )
+  for (const cookie of ['session=1', null]) {
+    const reply = await fetch(url, { method: 'POST', headers: { 'idempotency-key': 'k' } })
+    expect([await reply.text(), reply.headers.get('set-cookie')]).toEqual(['paid', cookie])
+  }
 })

@@ -1,9 +1,8 @@
 import { RequestGate } from '../core/admission/request-gate.ts'
 import { currentScope } from '../core/block/call-scope.ts'
 import type { World } from '../core/contracts/world.ts'
-import { clientAddress } from '../blocks/gateway/clients/client-identity.ts'
 import type { IpNetworks } from '../blocks/gateway/clients/ip-address.ts'
-import { networkOf } from './request-limit.ts'
+import { clientNetwork } from './client-network.ts'
 import { errorReply, Visit, type WebReply } from './visit.ts'
 
 /** The client of a request, as its framework shows it. */
@@ -35,7 +34,7 @@ export class RequestAdmission {
   }
 
   async #wait(visit: Visit<unknown>, { onGone }: WebClient): Promise<WebReply | undefined> {
-    const caller = networkOf(clientAddress(visit.request, this.#trustedProxies))
+    const caller = clientNetwork(visit.request, this.#trustedProxies)
     const pass = await this.#gate.wait({ caller, deadlineMs: visit.deadlineMs, onGone })
     if (typeof pass === 'number') {
       visit.pass = pass

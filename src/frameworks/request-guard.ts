@@ -23,7 +23,7 @@ export interface MiddlewareOptions<Native> extends DeadlineRules {
   readonly health?: HealthRules<Native>
   /**
    * The addresses or CIDR ranges (`10.0.0.0/8`) of proxies whose `X-Forwarded-For` header is trusted.
-   * Default: none.
+   * Default: those that your framework trusts, with Express's `trust proxy` or Fastify's `trustProxy`.
    */
   readonly trustedProxies?: readonly string[]
   /** Responds with 503 under sustained overload. Default true. */

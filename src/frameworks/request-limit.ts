@@ -5,8 +5,8 @@ import type { CallLimit } from '../blocks/resilience/call-limit.ts'
 import type { LimitRules } from '../blocks/resilience/rate-limit.ts'
 import type { Althing } from '../blocks/althing.ts'
 import type { Logger } from '../core/contracts/world.ts'
-import { clientAddress } from '../blocks/gateway/clients/client-identity.ts'
-import type { IpNetworks } from '../blocks/gateway/clients/ip-address.ts'
+import { type IpNetworks, networkOf, normalIpAddress } from '../blocks/gateway/clients/ip-address.ts'
+import { clientNetwork } from './client-network.ts'
 import type { RequestStep, Visit, WebReply, WebRequest } from './visit.ts'
 import { clientKey } from '../blocks/resilience/cluster/limit-buckets.ts'
 
@@ -90,16 +90,13 @@ export class RequestLimit<Native> implements RequestStep<Native> {
 
   #networkOf(request: WebRequest): string {
     const { headers, remoteAddress: proxy } = request
-    if (!this.#hasWarned && headers['x-forwarded-for'] && !this.#trustedProxies.hasText(proxy)) {
+    const network = clientNetwork(request, this.#trustedProxies)
+    if (this.#hasWarned || !headers['x-forwarded-for'] || this.#trustedProxies.hasText(proxy)) return network
+    if (network === networkOf(normalIpAddress(proxy) ?? '')) {
       this.#hasWarned = true
-      const advice = 'if the proxy is yours, add its address to trustedProxies, or set limit.by'
+      const advice = 'if the proxy is yours, trust it in your framework or in trustedProxies, or set limit.by'
       this.#logger.log('warn', 'all clients behind a proxy share one rate limit', { proxy, advice })
     }
-    return networkOf(clientAddress(request, this.#trustedProxies))
+    return network
   }
-}
-
-/** One client has a whole /64 of IPv6 addresses to choose from. */
-export function networkOf(address: string): string {
-  return address.includes(':') ? address.split(':').slice(0, 4).join(':') : address
 }

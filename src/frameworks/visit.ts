@@ -22,6 +22,8 @@ export interface WebRequest {
   readonly headers: HttpHeaders
   /** Of the connection's other end. `''`: not known. */
   readonly remoteAddress: string
+  /** The client's address according to the framework, which may trust a proxy. Only a forwarded request has it. */
+  readonly frameworkIp?: string | undefined
 }
 
 export interface WebReply {

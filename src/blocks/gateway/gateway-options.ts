@@ -183,6 +183,8 @@ export function parseRoutingOptions(options: RoutingOptions): RoutingConfig {
     throw invalidArgument('routeHeaders', given.routeHeaders, 'one of none, node, route')
   if (options.loadFactor !== undefined && !(options.loadFactor > 1))
     throw invalidArgument('loadFactor', options.loadFactor, 'a number greater than 1')
+  if (options.sticky !== undefined && typeof options.sticky !== 'boolean')
+    throw invalidArgument('sticky', options.sticky, 'true or false')
   for (const field of ['userOf', 'priorityOf'] as const)
     if (options[field] !== undefined && typeof options[field] !== 'function')
       throw invalidArgument(field, options[field], 'a function that gets the request')

@@ -236,6 +236,22 @@ test('a gateway opens with the rules that are still being read', async () => {
   expect((await gatewayWith({ routes: { ready: read.promise, subscribe } })).services()).toHaveLength(2)
 })
 
+test('a gateway routes nothing once its rules are removed, but keeps them if the store loses all', async () => {
+  const { gatewayWith } = await bed(['site', 'orders'])
+  let publish: Parameters<RuleSource['subscribe']>[0] = () => {}
+  const subscribe: RuleSource['subscribe'] = (listener) => {
+    publish = listener
+    return () => {}
+  }
+  const gateway = await gatewayWith({ routes: { subscribe } })
+  const statuses = []
+  for (const version of [1, 0, 2]) {
+    publish({ version, values: version === 1 ? { routes: twoServices } : {} })
+    statuses.push((await ask(gateway, '/orders')).status)
+  }
+  expect(statuses).toEqual([200, 200, 404])
+})
+
 test('one of service and routes is given', async () => {
   const { gatewayWith } = await bed([])
   await expect(gatewayWith({})).rejects.toThrow('service')

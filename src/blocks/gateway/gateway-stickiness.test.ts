@@ -87,6 +87,25 @@ test('a cookie leads a browser to its instance through any gateway, beside the c
   expect(nodes.size).toBeGreaterThan(1)
 })
 
+test('a client gets no new limit from another address of its IPv6 network', async () => {
+  const options = { trustedProxies: ['127.0.0.1'], clientRequestsPerSecond: 0.001 }
+  const gateway = await gatewayTo(await instances(1), options)
+  const statuses = []
+  for (const client of ['2001:db8::1', '2001:db8::2', '2001:db8:0:1::1'])
+    statuses.push((await get(gateway, { 'x-forwarded-for': client })).status)
+  expect(statuses).toEqual([200, 429, 200])
+})
+
+test("an error does not tell the client an instance's address", async () => {
+  const liveSet = await instances(1)
+  await cleanups.pop()?.()
+  const gateway = await gatewayTo(liveSet, {})
+  const { status, body } = await get(gateway)
+  expect([status, body]).toEqual([502, expect.stringContaining('could not be reached (refused)')])
+  expect(body).not.toContain('127.0.0.1')
+  expect(JSON.stringify(gateway.recentRoutes())).toContain('ECONNREFUSED 127.0.0.1')
+})
+
 test('a user is known by a token from its first request on, HTTP and WebSocket', async () => {
   const secret = 'a secret of tokens'
   const gateway = await gatewayTo(await instances(4), { token: { secrets: [secret] } })

@@ -51,7 +51,9 @@ export interface RuleSource {
   /** A promise for the first rules. `createGateway` waits up to 2 s for it. */
   readonly ready?: unknown
   /** Calls `listener` with the first rules and after each change. Returns a function that unsubscribes. */
-  subscribe(listener: (state: { readonly values: { readonly routes?: unknown } }) => void): () => void
+  subscribe(
+    listener: (state: { readonly values: { readonly routes?: unknown }; readonly version?: number }) => void,
+  ): () => void
 }
 
 /** Options of a gateway for a single service. */
@@ -302,14 +304,17 @@ class RunningGateway implements Gateway {
     const { logger } = this.#parts
     /** Each change of the configuration tells the same again. */
     let isLackTold = false
-    this.#unfollow = source.subscribe(({ values: { routes } }) => {
+    this.#unfollow = source.subscribe(({ values: { routes }, version }) => {
       if (routes === undefined) {
+        // Nobody has removed the rules if the store has lost the whole configuration.
+        if (version === 0 && this.#routes !== undefined) return
         if (!isLackTold)
           logger.log(
             'warn',
             "the gateway's configuration has no rules, so no request is routed; add rules under the key routes",
           )
         isLackTold = true
+        if (this.#routes !== undefined && !this.#isClosed) this.setRoutes([])
         return
       }
       isLackTold = false

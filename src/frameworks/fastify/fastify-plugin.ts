@@ -29,7 +29,11 @@ export function fastifyMiddlewareOf<Native>(
 
   async function handle(request: FastifyRequest, reply: FastifyReply, next: () => void): Promise<void> {
     const send = (instead: WebReply): void => sendReply(reply, instead)
-    const admission = await guard.enter(webRequestOf(request.raw), nativeOf(request), webClientOf(reply.raw))
+    const admission = await guard.enter(
+      webRequestOf(request.raw, request),
+      nativeOf(request),
+      webClientOf(reply.raw),
+    )
     if (!(admission instanceof Visit)) {
       send(admission)
       return

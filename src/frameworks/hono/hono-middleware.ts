@@ -3,6 +3,7 @@ import { createDeferred } from '../../core/base/deferred.ts'
 import type { Althing } from '../../blocks/althing.ts'
 import { currentScope } from '../../core/block/call-scope.ts'
 import { replyEarly } from '../early-reply.ts'
+import { frameworkIpOf } from '../node-middleware.ts'
 import { splitContext } from './hono-split.ts'
 import { type Drainable, type MiddlewareOptions, RequestGuard } from '../request-guard.ts'
 import { bodyFields, Visit, type WebReply, type WebRequest } from '../visit.ts'
@@ -52,7 +53,7 @@ export function createHonoMiddleware<Native extends HonoContext = HonoContext>(
     if (variables.get?.('althing') === undefined) variables.set?.('althing', options.althing)
     const { signal } = context.req.raw
     const admission = await guard.enter(webRequestOf(context), context as Native, {
-      connection: socketOf(context.env),
+      connection: incomingOf(context.env)?.socket,
       onGone: (cancel) => (signal.aborted ? cancel() : signal.addEventListener('abort', cancel)),
     })
     if (!(admission instanceof Visit)) return responseOf(context, admission)
@@ -99,17 +100,20 @@ function restateOutage(context: object): void {
 export function webRequestOf({ req, env }: HonoContext): WebRequest {
   const { method, url, headers } = req.raw
   const { pathname, search } = new URL(url)
+  const incoming = incomingOf(env)
   return {
     method,
     target: pathname + search,
     headers: Object.fromEntries(headers),
-    remoteAddress: socketOf(env)?.remoteAddress ?? '',
+    remoteAddress: incoming?.socket?.remoteAddress ?? '',
+    // Hono has no setting for proxies, but an Express app that mounts it may.
+    frameworkIp: incoming && frameworkIpOf(incoming, incoming),
   }
 }
 
 /** As @hono/node-server gives it. */
-function socketOf(env: unknown): IncomingMessage['socket'] | undefined {
-  return (env as { readonly incoming?: IncomingMessage } | undefined)?.incoming?.socket
+function incomingOf(env: unknown): IncomingMessage | undefined {
+  return (env as { readonly incoming?: IncomingMessage } | undefined)?.incoming
 }
 
 /** With the fields that earlier middleware has set, as for CORS. */

@@ -283,6 +283,52 @@ test("classes of one name never get each other's results, and are cached with ke
   expect(warn.mock.calls).toMatchObject([[expect.stringContaining("@Cached('names') on Rooms.list"), {}]])
 })
 
+test("instances of one class never get each other's results", async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  onTestFinished(() => warn.mockRestore())
+  let tenants = 0
+  class Tenant {
+    readonly number = ++tenants
+    @Cached('names')
+    async find() {
+      return this.number
+    }
+  }
+  const providers = ['a', 'b'].map((provide) => ({ provide, useClass: Tenant }))
+  const { app } = await contextOf({ providers })
+  expect([await app.get('a').find(), await app.get('b').find()].sort()).toEqual([1, 2])
+  // Each app stands for a process that has seen one request.
+  for (const number of [3, 4]) {
+    const scoped = await contextOf({ providers: [{ provide: 'c', useClass: Tenant, scope: Scope.REQUEST }] })
+    expect(await (await scoped.app.resolve('c')).find()).toBe(number)
+  }
+})
+
+test.each(['Express', 'Fastify'])(
+  'on %s, limits count the clients of a proxy that the platform trusts',
+  async (platform) => {
+    @Controller()
+    class Doors {
+      @Get()
+      @RateLimit({ calls: 1, every: '1h' })
+      enter() {}
+    }
+    const adapter =
+      platform === 'Express' ? new ExpressAdapter() : new FastifyAdapter({ trustProxy: '127.0.0.1' })
+    if (adapter instanceof ExpressAdapter) adapter.set('trust proxy', 'loopback')
+    const imports = [AlthingModule.forRoot({ althing, limit: { calls: 2, every: '1h' } })]
+    const app = await NestFactory.create(moduleOf({ imports, controllers: [Doors] }), adapter, quiet)
+    onTestFinished(() => app.close())
+    await app.listen(0, '127.0.0.1')
+    const statuses = []
+    for (const host of [1, 1, 2, 3]) {
+      const headers = { 'x-forwarded-for': `192.0.2.${host}`, connection: 'close' }
+      statuses.push((await fetch(await app.getUrl(), { headers })).status)
+    }
+    expect(statuses).toEqual([200, 429, 200, 200])
+  },
+)
+
 test('shared limits are apart for classes of one name, and for two on one route', async () => {
   const controllers = ['staff', 'guests'].map((path) => {
     @Controller(path)

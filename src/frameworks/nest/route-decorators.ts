@@ -43,7 +43,7 @@ export function RateLimit<Native = ParsedRequest>(
         const request = http.getRequest() as IncomingMessage & { readonly raw?: IncomingMessage }
         const visit = new Visit(
           althing.world,
-          webRequestOf(request.raw ?? request),
+          webRequestOf(request.raw ?? request, request),
           request as Native,
           () => {},
         )

@@ -8,7 +8,7 @@ import {
   type ClientUse,
   type ManageLimit,
 } from './client-limits.ts'
-import type { IpNetworks } from '../clients/ip-address.ts'
+import { type IpNetworks, networkOf } from '../clients/ip-address.ts'
 import { LoadShedding, type Priority, priorities, roomOf } from './load-shedding.ts'
 
 export interface AdmissionOptions {
@@ -117,7 +117,7 @@ export class AdmissionControl {
 
 /** A client can invent ids and drop cookies, but not its address. */
 export function limitKey({ isVerified, key, address }: ClientIdentity): string {
-  return isVerified === true ? key : `address:${address}`
+  return isVerified === true ? key : `address:${networkOf(address)}`
 }
 
 function overloaded(cause: RefusalCause, state: string, max: number): Admission {

@@ -617,6 +617,7 @@ describe('options', () => {
     ['clientRequestsPerSecond', { clientRequestsPerSecond: 0 }],
     ['clientBurst', { clientBurst: 1.5 }],
     ['maxClientTunnels', { maxClientTunnels: -1 }],
+    ['sticky', { sticky: 'false' as never }],
     ['cookie.secrets', { cookie: { secrets: [] } }],
     ['token', { token: {} }],
   ])('%s out of its bounds is refused by name', (field, options) => {

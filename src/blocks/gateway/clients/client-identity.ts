@@ -74,9 +74,12 @@ export function clientAddress(
 }
 
 /** Some proxies add the client's port. */
+export function withoutPort(hop: string): string {
+  return hop.trim().replace(/^([\d.]+|\[[^\]]+\]):\d+$/, '$1')
+}
+
 function hopsFromNearest(field = ''): string[] {
-  const hops = field.split(',').map((hop) => hop.trim().replace(/^([\d.]+|\[[^\]]+\]):\d+$/, '$1'))
-  return hops.slice(-forwardedHopsMax).reverse()
+  return field.split(',').slice(-forwardedHopsMax).map(withoutPort).reverse()
 }
 
 function idFrom(field: string | readonly string[] | undefined): string | undefined {

@@ -23,6 +23,11 @@ export function normalIpAddress(text: string): string | undefined {
   return bytes === undefined ? undefined : formatIpAddress(bytes)
 }
 
+/** What limits count a {@link normalIpAddress} as. One client has a whole /64 of IPv6 addresses to choose from. */
+export function networkOf(address: string): string {
+  return address.includes(':') ? address.split(':').slice(0, 4).join(':') : address
+}
+
 /** A set of addresses and networks (`10.0.0.0/8`, `fd00::/8`, `127.0.0.1`). */
 export class IpNetworks {
   readonly #networks: readonly { readonly bytes: Uint8Array; readonly bits: number }[]
@@ -32,12 +37,16 @@ export class IpNetworks {
     this.#networks = networks.map(parseNetwork)
   }
 
+  get isEmpty(): boolean {
+    return this.#networks.length === 0
+  }
+
   has(address: Uint8Array): boolean {
     return this.#networks.some((network) => matches(address, network.bytes, network.bits))
   }
 
   hasText(address: string): boolean {
-    if (this.#networks.length === 0) return false
+    if (this.isEmpty) return false
     const bytes = parseIpAddress(address)
     return bytes !== undefined && this.has(bytes)
   }

@@ -1,5 +1,10 @@
 import { describe, expect, test } from 'vitest'
-import { parseCookieOptions, StickyCookie, type StickyCookieOptions } from './sticky-cookie.ts'
+import {
+  clientIdOfSession,
+  parseCookieOptions,
+  StickyCookie,
+  type StickyCookieOptions,
+} from './sticky-cookie.ts'
 
 const secret = 'the first secret'
 const newer = 'a newer secret!!'
@@ -29,6 +34,24 @@ describe('a sticky cookie', () => {
       clientId: 'client',
       instanceId: 'worker-1',
       issuedMs: nowMs,
+    })
+  })
+
+  test("does not show a user's id, which gateways still read while secrets rotate", () => {
+    const clientId = clientIdOfSession('user:ada@example.com')
+    const text = cookieWith().renewed(clientId, undefined, 'worker-1', false, nowMs) as string
+    const shown = /^althing-route=.([^.]+)/.exec(text)?.[1] ?? ''
+    expect(Buffer.from(shown, 'base64url').toString()).not.toContain('ada@')
+    expect(cookieWith({ secrets: [newer, secret] }).read(sentBack(text), nowMs)?.clientId).toBe(clientId)
+  })
+
+  test.each([
+    '~dXNlcjphZGE.xp_zbGUJwxrAk0zd.tro8w0.w3m5mwtfwSPBb8qNMGXvLWDW6kfAJh-psLOrnOdpIBc',
+    '!GsrPwdPuGr_5HyeW8NpWDox26E4n8ITvG16gO5eLUn5KmC6l.xp_zbGUJwxrAk0zd.tro8w0.tksGk6qGnV7-K1o6aYTyyd52JXDtKCZEB4Qdjw1CSnM',
+  ])('is read in its stored form: %s', (value) => {
+    expect(cookieWith().read({ cookie: `althing-route=${value}` }, nowMs)).toMatchObject({
+      clientId: clientIdOfSession('user:ada'),
+      instanceId: 'worker-1',
     })
   })
 

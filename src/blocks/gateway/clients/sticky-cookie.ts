@@ -1,4 +1,5 @@
 import { createHmac, timingSafeEqual } from 'node:crypto'
+import { NodeAesGcm } from '../../../core/base/aes-gcm.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { HttpHeaders } from '../../../core/contracts/http.ts'
@@ -57,6 +58,11 @@ export function parseCookieOptions(options: StickyCookieOptions, idleMs: number)
 export const cookiePrefix = 'cookie:'
 /** Starts a client id that spells out its session's key. No random id has this character. */
 const namedMark = '~'
+/** Starts such an id in a cookie, where it is encrypted. */
+const sealedMark = '!'
+const nonceBytes = 12
+const cipher = new NodeAesGcm()
+const nothing = new Uint8Array()
 
 export function clientIdOfSession(key: string): string {
   if (key.startsWith(cookiePrefix)) return key.slice(cookiePrefix.length)
@@ -79,7 +85,7 @@ export function cookieOfService(
 }
 
 /**
- * Names a client, and its instance in a form that only gateways with the secret can read: `CLIENT.INSTANCE.TIME.SIGNATURE`. So every gateway knows where the client was last sent, without
+ * Names a client and its instance, in a form that only gateways with the secret can read: `CLIENT.INSTANCE.TIME.SIGNATURE`. So every gateway knows where the client was last sent, without
  * asking anybody. Pure: time and randomness are given.
  */
 export class StickyCookie {
@@ -88,9 +94,12 @@ export class StickyCookie {
   readonly #instances = new Map<string, string>()
   /** Under the first secret. */
   readonly #codes = new Map<string, string>()
+  /** They encrypt the ids of users and devices. One for each secret. */
+  readonly #keys: readonly Buffer[]
 
   constructor(config: StickyCookieConfig) {
     this.#config = config
+    this.#keys = config.secrets.map((secret) => createHmac('sha256', secret).update('client').digest())
   }
 
   setInstances(instanceIds: ReadonlySet<string>): void {
@@ -121,7 +130,27 @@ export class StickyCookie {
       return undefined
     const issuedMs = Number.parseInt(time, 36) * 1_000
     if (wallMs - issuedMs > this.#config.idleMs || issuedMs - wallMs > aheadMsMax) return undefined
-    return { clientId, instanceId: this.#instances.get(code), issuedMs }
+    return { clientId: this.#opened(clientId), instanceId: this.#instances.get(code), issuedMs }
+  }
+
+  /** The nonce follows from the id, so this needs no randomness. */
+  #sealed(clientId: string): string {
+    if (!clientId.startsWith(namedMark)) return clientId
+    const [key, secret] = [this.#keys[0] as Buffer, this.#config.secrets[0] as string]
+    const nonce = createHmac('sha256', secret).update(`nonce ${clientId}`).digest().subarray(0, nonceBytes)
+    const sealed = cipher.seal(key, nonce, Buffer.from(sessionOfClientId(clientId)), nothing)
+    return sealedMark + Buffer.concat([nonce, sealed]).toString('base64url')
+  }
+
+  /** An id that no secret decrypts still names a session of its own. */
+  #opened(clientId: string): string {
+    if (!clientId.startsWith(sealedMark)) return clientId
+    const bytes = Buffer.from(clientId.slice(sealedMark.length), 'base64url')
+    for (const key of this.#keys) {
+      const session = cipher.open(key, bytes.subarray(0, nonceBytes), bytes.subarray(nonceBytes), nothing)
+      if (session !== undefined) return clientIdOfSession(Buffer.from(session).toString())
+    }
+    return clientId
   }
 
   /** The `Set-Cookie` for a client that is sent to this instance; `undefined` while the cookie that it has will do. */
@@ -137,7 +166,7 @@ export class StickyCookie {
     const code = this.#codes.get(instanceId)
     if (code === undefined) return undefined
     const secret = secrets[0] as string
-    const value = `${clientId}.${code}.${Math.floor(wallMs / 1_000).toString(36)}`
+    const value = `${this.#sealed(clientId)}.${code}.${Math.floor(wallMs / 1_000).toString(36)}`
     const secure = isSecure || sameSite === 'none' ? '; Secure' : ''
     const lifetime = Math.ceil(idleMs / 1_000)
     return `${name}=${value}.${sign(secret, value)}; Path=/; Max-Age=${lifetime}; HttpOnly; SameSite=${sameSites[sameSite]}${secure}`

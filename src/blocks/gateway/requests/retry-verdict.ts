@@ -36,13 +36,16 @@ export function refusalAfter(
     return { status: 502, error: new AlthingError('too-large', message, { outcome }) }
   }
   const isTimeout = failure.kind === 'timeout'
-  const what = failure.phase === 'connect' ? 'could not be reached' : 'did not reply'
+  // The system's message for a failed connection has the instance's address, which is not for clients.
+  const what =
+    failure.phase === 'connect'
+      ? `could not be reached (${failure.kind})`
+      : `did not reply (${failure.message})`
   return {
     status: isTimeout ? 504 : 502,
-    error: new AlthingError(
-      isTimeout ? 'timeout' : 'unavailable',
-      `the instance ${instanceId} ${what} (${failure.message})`,
-      { outcome, retryable: !isUnknown },
-    ),
+    error: new AlthingError(isTimeout ? 'timeout' : 'unavailable', `the instance ${instanceId} ${what}`, {
+      outcome,
+      retryable: !isUnknown,
+    }),
   }
 }

@@ -1,0 +1,13 @@
+import { clientAddress, withoutPort } from '../blocks/gateway/clients/client-identity.ts'
+import { type IpNetworks, networkOf, normalIpAddress } from '../blocks/gateway/clients/ip-address.ts'
+import type { WebRequest } from './visit.ts'
+
+/** The client that limits count a request for. Without `trustedProxies`, the framework's own trust in proxies holds. */
+export function clientNetwork(request: WebRequest, trustedProxies: IpNetworks): string {
+  const { frameworkIp } = request
+  const told =
+    frameworkIp !== undefined && trustedProxies.isEmpty
+      ? normalIpAddress(withoutPort(frameworkIp))
+      : undefined
+  return networkOf(told ?? clientAddress(request, trustedProxies))
+}
