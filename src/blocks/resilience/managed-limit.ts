@@ -1,6 +1,7 @@
 import { errorText } from '../../core/base/error-text.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { LimitSource } from './call-limit.ts'
+import type { LimitDisputes } from './cluster/limit-disputes.ts'
 import { type LimitStatus, limitStatus } from './cluster/policy-report.ts'
 import { changedRules, ordersFor, resetsIn, type Values } from './operator-orders.ts'
 import { type CreateSharedLimit, type LimitRules, parseLimit, type PolicyLimit } from './rate-limit.ts'
@@ -10,7 +11,8 @@ interface ManagedLimitParts {
   readonly name: string
   readonly inCode: LimitRules
   readonly share: CreateSharedLimit
-  /** The same object until an operator changes something. */
+  readonly disputes?: LimitDisputes
+  /** The same object until an operator changes something, or a dispute does. */
   orders(): Values
 }
 
@@ -20,6 +22,7 @@ export class ManagedLimit implements LimitSource {
   readonly #parts: ManagedLimitParts
   #rules: LimitRules
   #limit: PolicyLimit
+  #bucketSuffix = ''
   #applied: Values | undefined
   #resetAtMs: number
 
@@ -45,15 +48,18 @@ export class ManagedLimit implements LimitSource {
     const values = this.#parts.orders()
     if (values === this.#applied) return
     this.#applied = values
-    const { world, name, inCode, share } = this.#parts
+    const { world, name, inCode, share, disputes } = this.#parts
     for (const reset of resetsIn(values).filter(({ atMs }) => atMs > this.#resetAtMs)) {
       if (reset.name === name) this.#limit.forget(reset.key)
       this.#resetAtMs = reset.atMs
     }
-    const { limit: rules = inCode } = changedRules({ limit: inCode }, ordersFor(name, values, 0).changes)
-    if (JSON.stringify(rules) === JSON.stringify(this.#rules)) return
+    const stated = disputes?.rulesOf(name, inCode) ?? inCode
+    const suffix = disputes?.bucketSuffixOf(name, inCode) ?? ''
+    const { limit: rules = stated } = changedRules({ limit: stated }, ordersFor(name, values, 0).changes)
+    if (JSON.stringify(rules) === JSON.stringify(this.#rules) && suffix === this.#bucketSuffix) return
     try {
-      this.#limit = parseLimit(rules, share)
+      this.#limit = parseLimit(rules, (checked, key) => share(checked, key, suffix))
+      this.#bucketSuffix = suffix
       this.#rules = rules
     } catch (error) {
       const fields = { limit: name, problem: errorText(error) }

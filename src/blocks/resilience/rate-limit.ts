@@ -165,6 +165,7 @@ export type CreateSharedLimit = (
     readonly failOpen?: boolean
   },
   key?: string,
+  bucketSuffix?: string,
 ) => RateLimit
 
 export class SlidingWindow implements RateLimit {

@@ -56,14 +56,15 @@ describe('budgets of limits', () => {
       simulate(async (app, bed) => {
         const rules = { calls: 100, every: '10h', shared: true, aloneShare: 0.1 }
         const limit = new ResilienceService(app).limit('model', rules)
-        await limit.reserve(100)
+        await limit.reserve(90)
         const heal = bed.isolate('app')
         const alone = await limit.reserve(10)
         expect([alone.waitMs, (await limit.reserve(1)).waitMs > 0]).toEqual([0, true])
         heal()
         await sleep(app.world, 20_000)
         await alone.settle(0)
-        expect((await limit.reserve(10)).waitMs).toBeGreaterThan(0)
+        expect((await limit.reserve(11)).waitMs).toBeGreaterThan(0)
+        expect((await limit.reserve(10)).waitMs).toBe(0)
       }),
   )
 })

@@ -32,6 +32,7 @@ import { replaces } from '../../core/contracts/known-options.ts'
 import { SharedLimit } from './cluster/shared-limit.ts'
 import { bucketKey } from './cluster/limit-buckets.ts'
 import { LimitCensus } from './cluster/limit-census.ts'
+import { LimitDisputes } from './cluster/limit-disputes.ts'
 import { ManagedLimit } from './managed-limit.ts'
 import { Budget } from './budgets/budget.ts'
 import { type BudgetRules, checkedRules } from './budgets/budget-options.ts'
@@ -89,6 +90,7 @@ export class ResilienceService extends Service {
   readonly #breakers = new Map<string, SharedBreaker>()
   readonly #limits = new Map<string, ManagedLimit>()
   readonly #budgets = new Map<string, SharedBudget>()
+  readonly #disputes: LimitDisputes
   #orders: Values = {}
   #resetAtMs = this.world.clock.wallMs()
   #rules: ConfigReader | undefined
@@ -105,6 +107,8 @@ export class ResilienceService extends Service {
     this.#config = new ConfigService({ ...options, accept, keeper: this.keeper })
     this.#leases = new EntryLeases(this.store, this.world)
     this.#id = randomId(this.world)
+    this.#disputes = new LimitDisputes({ store: this.store, world: this.world, program: this.#program })
+    this.held.set(this.#disputes, () => this.#disputes.close())
     this.held.set(this.#config, () => this.#config.close())
   }
 
@@ -163,6 +167,7 @@ export class ResilienceService extends Service {
       name: checkedName('name', name),
       inCode: rules,
       share,
+      disputes: this.#disputes,
       orders: () => this.#orders,
     })
     const isNew = !this.#limits.has(name)
@@ -236,11 +241,14 @@ export class ResilienceService extends Service {
 
   #createLimit(name: string): CreateSharedLimit {
     const { store, world } = this
-    return (rules, key) => {
-      const isDivided = rules.isShareGiven === false
-      const census = isDivided ? (this.#census ??= new LimitCensus(store, world, this.closing)) : undefined
+    const isOwn = (each: string): boolean => this.#limits.has(each) || this.#policies.has(each)
+    return (rules, key, bucketSuffix = '') => {
+      this.#census ??= new LimitCensus(store, world, this.closing, (reports) => {
+        if (this.#disputes.update(reports, isOwn)) this.#applyAll()
+      })
+      const census = rules.isShareGiven === false ? this.#census : undefined
       const parts = { store, world, name, leases: this.#leases, census }
-      return new SharedLimit(parts, bucketKey(store, name, key), rules)
+      return new SharedLimit(parts, bucketKey(store, name, key) + bucketSuffix, rules)
     }
   }
 
@@ -321,7 +329,7 @@ export class ResilienceService extends Service {
 
   #applyAll(): void {
     const values: Values = this.#rules?.current?.values ?? {}
-    this.#orders = values
+    this.#orders = { ...values }
     for (const { name, key, atMs } of resetsIn(values).filter((reset) => reset.atMs > this.#resetAtMs)) {
       const policy = this.#policies.get(name)?.policy
       if (policy !== undefined) Policy.limitOf(policy)?.forget(key)
@@ -347,7 +355,9 @@ export class ResilienceService extends Service {
 
   #reconfigure(name: string, opened: Opened, changes: Values): void {
     try {
-      const rules = changedRules(opened.rules, changes)
+      const { limit } = opened.rules
+      const stated = limit ? { ...opened.rules, limit: this.#disputes.rulesOf(name, limit) } : opened.rules
+      const rules = changedRules(stated, changes)
       opened.policy.reconfigure(rules)
       this.#policies.set(name, { ...opened, limit: rules.limit })
     } catch (error) {

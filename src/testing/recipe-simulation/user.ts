@@ -8,6 +8,11 @@ import type { SeededRandom } from '../world/seeded-random.ts'
 import type { RecipeConfiguration } from './recipe-configuration.ts'
 import type { RecipeObservations } from './recipe-observations.ts'
 
+/** What a service needs of a user. */
+export function partsOf({ store, world, keeper }: User): Pick<User, 'store' | 'world' | 'keeper'> {
+  return { store, world, keeper }
+}
+
 /** What a user's program gets. */
 export interface User {
   readonly world: World

@@ -36,7 +36,6 @@ export async function deleteBuckets(
     return
   }
   await plainKeys.write(plainKeys.partitionOf(place), [{ op: 'delete', key: place }], call)
-  if (key !== undefined) return
   for await (const { partition, keys } of plainKeys.scan(`${place}/`, call))
     await plainKeys.write(
       partition,

@@ -5,7 +5,7 @@ import { forUpkeep } from '../../../core/contracts/beat.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
-import { policyReportIn, reportsPrefix } from './policy-report.ts'
+import { type PolicyReport, policyReportIn, reportsPrefix } from './policy-report.ts'
 
 /** Processes often start together, so the first counts follow each other quickly. */
 const pauses = { firstMs: 500, maxMs: 10_000 }
@@ -15,8 +15,16 @@ const sampleSize = 32
 /** Counts the processes that use each shared limit, from the reports that they publish for operators. */
 export class LimitCensus {
   #counts = new Map<string, number>()
+  readonly #seen: (reports: readonly PolicyReport[]) => void
 
-  constructor(store: Store, world: World, signal: AbortSignal) {
+  /** `seen` gets the reports of each count. */
+  constructor(
+    store: Store,
+    world: World,
+    signal: AbortSignal,
+    seen: (reports: readonly PolicyReport[]) => void,
+  ) {
+    this.#seen = seen
     void detached(async () => {
       for (let delayMs = pauses.firstMs; ; delayMs = Math.min(pauses.maxMs, 2 * delayMs)) {
         await pause(forUpkeep(world), delayMs, signal)
@@ -36,11 +44,13 @@ export class LimitCensus {
   async #count(store: Store, signal: AbortSignal): Promise<void> {
     const { kvs, count } = await store.range({ ...prefixRange(reportsPrefix), limit: sampleSize }, { signal })
     const counts = new Map<string, number>()
-    for (const kv of kvs) {
-      const shared = policyReportIn(kv)?.limits.filter(({ isShared }) => isShared)
-      for (const name of new Set(shared?.map((limit) => limit.name)))
+    const reports = kvs.flatMap((kv) => policyReportIn(kv) ?? [])
+    for (const { limits } of reports) {
+      const shared = limits.filter(({ isShared }) => isShared)
+      for (const name of new Set(shared.map((limit) => limit.name)))
         counts.set(name, (counts.get(name) ?? 0) + count / kvs.length)
     }
     this.#counts = counts
+    if (!signal.aborted) this.#seen(reports)
   }
 }

@@ -5,6 +5,7 @@ import type { CallLimit } from '../call-limit.ts'
 import type { PolicyRules } from '../policy-rules.ts'
 import type { Policy } from '../policy.ts'
 import { ResilienceService } from '../resilience-service.ts'
+import { unnamedLimit } from './limit-disputes.ts'
 
 const limit = { calls: 100, every: '1s', shared: true } as const
 
@@ -265,4 +266,72 @@ test('a stall refuses nobody below the limit, and gives nobody a second one', ()
     app.world.timers.after(1_500, bed.isolate('node'))
     const passed = await Promise.all([admitted(limit, 'ada', 30), admitted(limit, 'eve', 30)])
     expect(passed).toEqual([30, 5])
+  }))
+
+async function reserved(limit: CallLimit, key: string, calls: number): Promise<number> {
+  let passed = 0
+  for (let i = 0; i < calls; i++) if ((await limit.reserve(1, { key })).waitMs === 0) passed += 1
+  return passed
+}
+
+const perDay = { calls: 10, every: '1d', shared: true } as const
+const uses = [
+  { how: 'take', use: admitted },
+  { how: 'reserve', use: reserved },
+]
+
+test.for(uses.flatMap((each) => [each, { ...each, aloneShare: 0.5 }]))(
+  'an outage does not give back what $how has spent, with aloneShare $aloneShare',
+  ({ use, aloneShare }: { use: typeof admitted; aloneShare?: number }) =>
+    simulate(async (app, bed) => {
+      const limit = new ResilienceService(app).limit('logins', { ...perDay, aloneShare })
+      expect(await use(limit, 'eve', 8)).toBe(8)
+      bed.isolate('node')
+      expect(await use(limit, 'eve', 20)).toBe(2)
+    }),
+)
+
+test.for(uses)('what $how spends in an outage stays spent', ({ use }) =>
+  simulate(async (app, bed) => {
+    const limit = new ResilienceService(app).limit('logins', perDay)
+    expect(await use(limit, 'eve', 1)).toBe(1)
+    const heal = bed.isolate('node')
+    expect(await use(limit, 'eve', 20)).toBe(9)
+    heal()
+    for (let round = 0; round < 3; round++) {
+      await sleep(app.world, 10_000)
+      expect(await use(limit, 'eve', 20)).toBe(0)
+    }
+    expect(await use(new ResilienceService(app).limit('logins', perDay), 'eve', 20)).toBe(0)
+  }),
+)
+
+test('while processes give a limit different rates, the slowest holds for all, and that is reported', () =>
+  simulate(async (app, bed) => {
+    const [strict, loose] = [new ResilienceService({ ...app, program: 'web' }), new ResilienceService(app)]
+    strict.limit('logins', perDay)
+    const limit = loose.limit('logins', { ...perDay, calls: 50 })
+    const policy = new ResilienceService(app).policy('logins', { limit: { ...perDay, calls: 50 } })
+    await sleep(app.world, 60_000)
+    expect(await admitted(limit, 'eve', 60)).toBe(10)
+    expect(await press(app.world, policy, 1, 60)).toBe(10)
+    expect(bed.process('app').log.lines).toContainEqual(
+      expect.objectContaining({
+        message: expect.stringMatching(/the shared limit 'logins' conflicting.* in web/),
+      }),
+    )
+    await strict.close()
+    await sleep(app.world, 30_000)
+    expect(await admitted(limit, 'ada', 60)).toBe(50)
+  }))
+
+test('services whose middleware has an unnamed limit each keep their own rate', () =>
+  simulate(async (app) => {
+    const limits = [10, 50].map((calls) =>
+      new ResilienceService(app).limit(unnamedLimit, { ...perDay, calls }),
+    )
+    await sleep(app.world, 30_000)
+    const passed = []
+    for (const limit of limits) passed.push(await admitted(limit, 'ada', 60))
+    expect(passed).toEqual([10, 50])
   }))

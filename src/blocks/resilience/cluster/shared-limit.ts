@@ -59,12 +59,16 @@ export class SharedLimit implements RateLimit {
   /** A low limit takes each call from the store: a token that one instance holds would be missed at another. */
   readonly #isExact: boolean
   readonly #maxOwed: number
-  /** Calls that {@link borrow} has let through, and the store has not counted yet. */
+  /** Calls that {@link borrow} or an outage has let through, and the store has not counted yet. */
   #owed = 0
   /** Calls since a chunk last lapsed with tokens left. */
   #streak = 0
   readonly #ledger: TokenLedger
   readonly #alone: TokenBucket | undefined
+  /** As `#alone` would be without the calls that the store has not counted. */
+  #counted: TokenBucket | undefined
+  /** The shared bucket, from the store's answer to the last charge. */
+  #afterCharge: TokenBucket | undefined
   readonly #share: { tokensMax: number; tokensPerMs: number }
   readonly #failsOpen: boolean
   #left = 0
@@ -151,11 +155,18 @@ export class SharedLimit implements RateLimit {
       recordMs: this.#recordMs,
       trustsWallClock: this.#alone !== undefined,
     })
+    const { clock } = this.#parts.world
+    let uncounted = this.#takeUncounted()
     try {
+      if (uncounted > 0) await this.#costs.charge({ cost: uncounted, isCorrection: true })
+      uncounted = 0
       const charged = await this.#costs.charge(charge)
+      const bounds = { tokensMax: this.#calls, tokensPerMs: this.#calls / this.#everyMs }
+      this.#afterCharge = new TokenBucket(bounds, charged.left, clock.monotonicMs())
       this.#isAway = false
       return charged
     } catch (error) {
+      this.#counted?.add(uncounted)
       this.#goAlone(error)
       // A refund belongs to the shared bucket.
       return this.#chargeAlone({ ...charge, cost: Math.max(0, charge.cost) })
@@ -243,11 +254,26 @@ export class SharedLimit implements RateLimit {
   /** Sizes this process's share for an outage that begins. A caller who has used up the limit gains nothing by it. */
   #divide(): void {
     const { census, name, world } = this.#parts
-    if (census === undefined || this.#alone === undefined || this.#isAway) return
+    if (this.#alone === undefined || this.#isAway) return
     const nowMs = world.clock.monotonicMs()
-    const calls = this.#calls / census.processesOf(name)
-    Object.assign(this.#share, { tokensMax: Math.ceil(calls), tokensPerMs: calls / this.#everyMs })
-    this.#alone.add(Math.min(0, Math.max(0, this.#ledger.left(nowMs)) - this.#alone.left(nowMs)))
+    if (census !== undefined) {
+      const calls = this.#calls / census.processesOf(name)
+      Object.assign(this.#share, { tokensMax: Math.ceil(calls), tokensPerMs: calls / this.#everyMs })
+    }
+    const known = Math.min(this.#ledger.left(nowMs) - this.#owed, this.#afterCharge?.left(nowMs) ?? Infinity)
+    const excess = Math.max(0, this.#alone.left(nowMs) - Math.max(0, known))
+    const counted = this.#counted?.left(nowMs) ?? this.#alone.left(nowMs)
+    this.#counted = new TokenBucket(this.#share, counted - excess, nowMs)
+    this.#alone.add(-excess)
+  }
+
+  /** The calls of an outage that the refill has not made up for. The caller must charge them to the store. */
+  #takeUncounted(): number {
+    if (this.#alone === undefined || this.#counted === undefined) return 0
+    const nowMs = this.#parts.world.clock.monotonicMs()
+    const calls = Math.max(0, this.#counted.left(nowMs) - this.#alone.left(nowMs))
+    this.#counted.add(-calls)
+    return calls
   }
 
   /** Rejects when the store does not answer. */
@@ -280,6 +306,7 @@ export class SharedLimit implements RateLimit {
 
   #received(taken: number, wanted: number, askedAtMs: number): void {
     const { clock } = this.#parts.world
+    this.#owed += this.#takeUncounted()
     const repaid = Math.min(this.#owed, taken)
     this.#owed -= repaid
     this.#left = taken - repaid

@@ -1,7 +1,7 @@
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
-import { tried, type User } from '../../../testing/recipe-simulation/user.ts'
+import { partsOf, tried, type User } from '../../../testing/recipe-simulation/user.ts'
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
 import type { Budget } from '../budgets/budget.ts'
 import { ResilienceService } from '../resilience-service.ts'
@@ -115,7 +115,7 @@ class BudgetWorkload extends Workload {
 /** The guarantee assumes synchronized wall clocks. Monotonic clocks still drift. */
 function serviceOf(user: User): ResilienceService {
   const clock = { monotonicMs: () => user.world.clock.monotonicMs(), wallMs: () => user.nowMs() }
-  return new ResilienceService({ ...user, world: { ...user.world, clock }, program: user.name })
+  return new ResilienceService({ ...partsOf(user), world: { ...user.world, clock }, program: user.name })
 }
 
 export const createWorkload: CreateWorkload = (stage) => new BudgetWorkload(stage)

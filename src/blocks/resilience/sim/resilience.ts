@@ -6,7 +6,7 @@ import { BreakerKeys, isOpenIn } from '../cluster/breaker-agreement.ts'
 import { chunkLifeShare } from '../cluster/shared-limit.ts'
 import { checkLimitOvershoot } from './limit-overshoot.ts'
 import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
-import { insisted, repeatedly, type User } from '../../../testing/recipe-simulation/user.ts'
+import { partsOf, insisted, repeatedly, type User } from '../../../testing/recipe-simulation/user.ts'
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
 
 const policyName = 'orders'
@@ -27,7 +27,7 @@ class ResilienceWorkload extends Workload {
 
   /** Is known as one that calls. */
   async take(user: User): Promise<void> {
-    const policy = new ResilienceService(user).policy('succession', { breaker })
+    const policy = new ResilienceService(partsOf(user)).policy('succession', { breaker })
     while ((await callersOf(user)) === 0) {
       await policy.run(() => true)
       await pause(user.world, 100)
@@ -44,7 +44,7 @@ class ResilienceWorkload extends Workload {
   }
 
   async use(user: User): Promise<void> {
-    const resilience = new ResilienceService({ ...user, program: user.name })
+    const resilience = new ResilienceService({ ...partsOf(user), program: user.name })
     const policy = resilience.policy(policyName, { breaker, limit })
     await repeatedly(user, resilience, async () => {
       for (let calls = user.random.integer(1, 30); calls > 0 && !user.isStopping(); calls--) {

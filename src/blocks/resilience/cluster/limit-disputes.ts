@@ -1,0 +1,104 @@
+import {
+  conflictAfterMs,
+  conflictFinding,
+  mergeStated,
+  type Statement,
+} from '../../../core/block/stated-options.ts'
+import { type Reporter, reportStuck } from '../../../core/block/stuck-work.ts'
+import { durationArgument } from '../../../core/contracts/duration-argument.ts'
+import type { LimitRules } from '../rate-limit.ts'
+import type { PolicyReport } from './policy-report.ts'
+
+interface Rate {
+  readonly calls: number
+  readonly everyMs: number
+}
+
+interface Dispute {
+  readonly sinceMs: number
+  slowest: Rate
+  /** Set once the conflict is reported. */
+  report?: AbortController
+}
+
+/** The middleware's limit if it has no name. Unrelated services have it too, so different rates are different limits. */
+export const unnamedLimit = 'requests default'
+
+/** Shared limits to which running processes give different rates. The slowest holds for all, until they agree. */
+export class LimitDisputes {
+  readonly #reporter: Reporter
+  readonly #disputes = new Map<string, Dispute>()
+
+  constructor(reporter: Reporter) {
+    this.#reporter = reporter
+  }
+
+  /** Returns whether the rate of a limit has changed. `isOwn`: this process has a limit of this name. */
+  update(reports: readonly PolicyReport[], isOwn: (name: string) => boolean): boolean {
+    const nowMs = this.#reporter.world.clock.monotonicMs()
+    const before = this.#summary()
+    const ended = new Set(this.#disputes.keys())
+    for (const [name, statements] of statementsIn(reports, isOwn)) {
+      const { options, conflicts } = mergeStated(statements, { rate: slower })
+      if (conflicts.length === 0 || options.rate === undefined) continue
+      const dispute: Dispute = this.#disputes.get(name) ?? { sinceMs: nowMs, slowest: options.rate }
+      dispute.slowest = options.rate
+      this.#disputes.set(name, dispute)
+      ended.delete(name)
+      if (name === unnamedLimit || dispute.report || nowMs - dispute.sinceMs < conflictAfterMs) continue
+      dispute.report = new AbortController()
+      const finding = conflictFinding(`the shared limit '${name}'`, conflicts, 'althing resilience limits')
+      reportStuck(this.#reporter, finding, dispute.report.signal)
+    }
+    for (const name of ended) {
+      this.#disputes.get(name)?.report?.abort()
+      this.#disputes.delete(name)
+    }
+    return this.#summary() !== before
+  }
+
+  /** The rules that hold in place of those in the code. */
+  rulesOf(name: string, inCode: LimitRules): LimitRules {
+    const slowest = this.#disputes.get(name)?.slowest
+    if (slowest === undefined || inCode.shared !== true || name === unnamedLimit) return inCode
+    const { calls, everyMs } = slower(rateOf(inCode), slowest)
+    return { ...inCode, calls, every: everyMs }
+  }
+
+  /** Ends the keys of a limit's buckets. */
+  bucketSuffixOf(name: string, inCode: LimitRules): string {
+    if (name !== unnamedLimit || !this.#disputes.has(name)) return ''
+    const { calls, everyMs } = rateOf(inCode)
+    return `/${calls}:${everyMs}`
+  }
+
+  /** Takes the reports back. */
+  close(): void {
+    this.update([], () => false)
+  }
+
+  #summary(): string {
+    return JSON.stringify(Array.from(this.#disputes, ([name, { slowest }]) => [name, slowest]))
+  }
+}
+
+function statementsIn(
+  reports: readonly PolicyReport[],
+  isOwn: (name: string) => boolean,
+): Map<string, Statement<{ rate: Rate }>[]> {
+  const byName = new Map<string, Statement<{ rate: Rate }>[]>()
+  for (const { program, limits } of reports)
+    for (const { name, isShared, inCode } of limits)
+      if (isShared && inCode !== undefined && isOwn(name))
+        byName.set(name, [...(byName.get(name) ?? []), { program, options: { rate: rateOf(inCode) } }])
+  return byName
+}
+
+function rateOf({ calls, every = '1s' }: LimitRules): Rate {
+  return { calls, everyMs: durationArgument('limit.every', every) }
+}
+
+/** Of two equal rates, the smaller burst is the safer. */
+function slower(a: Rate, b: Rate): Rate {
+  return (a.calls * b.everyMs - b.calls * a.everyMs || a.calls - b.calls) <= 0 ? a : b
+}
