@@ -17,6 +17,26 @@ import {
 const idsOf = (state: LiveSetState) => state.instances.map(({ id }) => id)
 
 describe('discovery', () => {
+  test('an update that has timed out does not land after a later one', async () => {
+    await withBed(async ({ store, world, accept }) => {
+      let late: (() => Promise<unknown>) | undefined
+      let holdsBack = false
+      const txn: typeof store.txn = async (request, options) => {
+        if (!holdsBack) return await store.txn(request, options)
+        holdsBack = false
+        late = () => store.txn(request, { fence: options?.fence })
+        throw new AlthingError('timeout', 'no answer', { outcome: 'unknown' })
+      }
+      const discovery = new Discovery({ store: overriding(store, { txn }), world, accept })
+      const registration = await discovery.register({ service: 'api', id: 'a', address: 'a:80' })
+      holdsBack = true
+      await expect(registration.update({ weight: 50 })).rejects.toThrow('no answer')
+      await registration.update({ weight: 0 })
+      await late?.()
+      expect(await discovery.instances('api')).toMatchObject([{ weight: 0 }])
+    })
+  })
+
   test('an instance is found with all that it says of itself, until it deregisters', async () => {
     await withBed(async ({ store, world, accept }) => {
       const discovery = new Discovery({ store, world, accept })

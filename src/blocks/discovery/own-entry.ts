@@ -10,7 +10,8 @@ const retryMs = 500
 
 /**
  * Keeps the registry's entry of an instance equal to what its process wants: change `wanted`, then `sync`.
- * Writes go one at a time, each with the whole entry. While the key is lost nothing is written: the next `enter` carries the changes.
+ * Writes go one at a time, each with the whole entry. Each compares the revision, so one that has timed out cannot land after a later one.
+ * While the key is lost nothing is written: the next `enter` carries the changes.
  */
 export class OwnEntry {
   wanted: InstanceEntry
@@ -93,8 +94,11 @@ export class OwnEntry {
     const { key } = hold.fence
     this.#stored = undefined
     try {
-      while (this.#stored === undefined) {
-        const compare = entry.check?.by === 'cluster' ? [writtenAt(key, await this.#readHealth(key))] : []
+      const isCheckedByCluster = entry.check?.by === 'cluster'
+      for (let mustRead = isCheckedByCluster; this.#stored === undefined; mustRead = true) {
+        const compare = [
+          writtenAt(key, mustRead ? await this.#read(key, isCheckedByCluster) : this.#revision),
+        ]
         const value = encodeInstanceEntry(this.#withHealth(entry))
         const reply = await hold.txn({ compare, then: [{ op: 'put', key, value, lease: 'keep' }] })
         if (!reply.succeeded || hold !== this.#hold) continue
@@ -107,10 +111,10 @@ export class OwnEntry {
   }
 
   /** The node that checks writes the health, so each write carries it over. Returns the revision of what was read. */
-  async #readHealth(key: string): Promise<number> {
+  async #read(key: string, isCheckedByCluster: boolean): Promise<number> {
     const [kv] = (await this.#parts.store.range({ key })).kvs
     const found = kv === undefined ? undefined : decodeInstanceEntry(kv.value)
-    if (found !== undefined) this.#healthByCluster = found.health
+    if (found !== undefined && isCheckedByCluster) this.#healthByCluster = found.health
     return kv?.modRevision ?? 0
   }
 
