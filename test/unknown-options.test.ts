@@ -1,9 +1,17 @@
 import { type Althing, open } from 'althing'
 import { createMemoryCache } from 'althing/cache'
 import { Membership, openDatagramTransport } from 'althing/membership'
+import { HybridClock } from 'althing/protocols/clocks'
+import { checkSequentialConsistency } from 'althing/testing/checkers'
+import { HistoryRecorder } from 'althing/testing/history'
+import { Simulation } from 'althing/testing/world'
 import { createGateway } from 'althing/traffic'
 import { NodeHttpProxyHost } from 'althing/world'
 import { expect, test } from 'vitest'
+import { ConfigService } from '../src/blocks/config/config.ts'
+import { IdService } from '../src/blocks/ids/id-service.ts'
+import { LockService } from '../src/blocks/locks/lock.ts'
+import { SemaphoreService } from '../src/blocks/semaphores/semaphore.ts'
 
 async function openAndCloseGateway({ world, discovery }: Althing, options: object): Promise<void> {
   const gateway = await createGateway(
@@ -13,7 +21,9 @@ async function openAndCloseGateway({ world, discovery }: Althing, options: objec
   await gateway.close()
 }
 
-/** By the name that another product has for an option. */
+const accept = ['durable'] as const
+
+/** By the name that another product has for an option, or a likely mistake. */
 const calls: Record<string, (althing: Althing, wrong: object) => unknown> = {
   retryCount: ({ locks }, wrong) => locks.acquire('a', wrong),
   id: ({ elections }, wrong) => elections.campaign('a', wrong),
@@ -45,6 +55,14 @@ const calls: Record<string, (althing: Althing, wrong: object) => unknown> = {
   queue: ({ bus }, wrong) => bus.subscribe('a', () => {}, wrong),
   changeOrigin: (althing, wrong) => openAndCloseGateway(althing, wrong),
   proxyTimeout: (althing, wrong) => openAndCloseGateway(althing, { limits: wrong }),
+  waitersMax: ({ raw: store, world }, wrong) => new LockService({ store, world, accept, ...wrong }),
+  maxPermits: ({ raw: store, world }, wrong) => new SemaphoreService({ store, world, accept, ...wrong }),
+  openMax: ({ raw: store, world }, wrong) => new IdService({ store, world, accept, ...wrong }),
+  historyMax: ({ raw: store, world }, wrong) => new ConfigService({ store, world, accept, ...wrong }),
+  skewMsMax: (_, wrong) => new HybridClock(wrong),
+  stepsMax: (_, wrong) => checkSequentialConsistency([], wrong),
+  callsMax: ({ world }, wrong) => new HistoryRecorder(world.clock, wrong),
+  eventsMax: (_, wrong) => new Simulation({ seed: 1, ...wrong }),
   ttl: ({ store }, wrong) => store.put('a', 1, wrong),
 }
 

@@ -78,6 +78,8 @@ export interface ConfigRecord {
     readonly steps: readonly ReleaseStep[]
   }
   readonly schema?: JsonSchema
+  /** The number of versions to keep, as a writer has last stated it. */
+  readonly maxHistory?: number | undefined
 }
 
 export interface HistoryEntry extends StoredVersion {

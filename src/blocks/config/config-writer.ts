@@ -49,8 +49,8 @@ export interface WriterParts {
   readonly store: Store
   readonly world: World
   readonly box: SecretBox
-  /** Versions kept. */
-  readonly maxHistory: number
+  /** Versions kept, if this process states it. */
+  readonly maxHistory: number | undefined
 }
 
 /** A record with what is to be written into the history beside it. */
@@ -77,6 +77,7 @@ interface Read {
   readonly globalModRevision: number
 }
 
+export const defaultMaxHistory = 100
 const attemptsMax = 20
 /** Leaves room for two versions, schema and steps in a value of one MiB. */
 const versionCharsMax = 262_144
@@ -207,11 +208,11 @@ async function apply(
   read: Read,
   options: ConfigWriteOptions,
 ): Promise<TxnReply> {
-  const { store, maxHistory } = parts
+  const { store, maxHistory = next.record.maxHistory } = parts
   const key = currentKey(scope)
-  const oldest = historyKey(scope, Math.max(0, next.record.latest - maxHistory + 1))
+  const oldest = historyKey(scope, Math.max(0, next.record.latest - (maxHistory ?? defaultMaxHistory) + 1))
   const then: Operation[] = [
-    putJson(key, next.record),
+    putJson(key, { ...next.record, maxHistory }),
     ...next.entries.map((entry) => putJson(historyKey(scope, entry.version), entry)),
     { op: 'delete', key: historyRange(scope).key, end: oldest },
   ]

@@ -9,6 +9,7 @@ import {
   keysUnder,
   settle,
   sleep,
+  simulate,
   withBed,
 } from '../../core/block/test-bed.test-support.ts'
 import { ConfigService } from './config.ts'
@@ -117,6 +118,18 @@ describe('config: layers and versions', () => {
       expect((await keysUnder(app.store, '/althing/config/history/')).length).toBe(3)
     })
   })
+
+  test.each([3, 102])(
+    'a writer without maxHistory keeps the %i versions that another has stated',
+    async (maxHistory) => {
+      await simulate(async (app) => {
+        await serviceOf(app, { maxHistory }).set('api', { a: 0 }, by)
+        const silent = serviceOf(app)
+        for (let a = 1; a <= maxHistory; a++) await silent.set('api', { a }, by)
+        expect(await keysUnder(app.store, '/althing/config/history/')).toHaveLength(maxHistory)
+      })
+    },
+  )
 
   test('a rollback restores an older version exactly, as a new one', async () => {
     await withBed(async (app) => {

@@ -8,6 +8,7 @@ import type { Requirements } from '../../core/block/guarantees.ts'
 import { deleteKey } from '../../core/block/key-operations.ts'
 import { randomId } from '../../core/block/names.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
+import { assertServiceOptions } from '../../core/block/service-options.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import { changedContent, layerOf } from './config-document.ts'
 import { ConfigFollower } from './config-follower.ts'
@@ -45,6 +46,7 @@ import { chosenVersions } from './config-view.ts'
 import {
   assertAuthor,
   type ConfigWriteOptions,
+  defaultMaxHistory,
   readRecord,
   type WriterParts,
   writeConfig,
@@ -83,7 +85,7 @@ export const configRequirements: Requirements = {
 }
 
 /** The default values of the configuration options. */
-export const configDefaults = { pullEvery: '1m', staleAfter: '10s', maxHistory: 100 } as const
+export const configDefaults = { pullEvery: '1m', staleAfter: '10s', maxHistory: defaultMaxHistory } as const
 
 const changeNames = [
   'author',
@@ -103,7 +105,10 @@ export interface ConfigServiceOptions extends ServiceOptions {
    * secrets.
    */
   readonly secrets?: SecretKeys
-  /** How many versions of each scope to retain when this process writes, from 2 to 1,000. Default: 100. */
+  /**
+   * How many versions to retain of each scope that this process writes, from 2 to 1,000. It is stored with the
+   * scope, and holds for writers that omit it. Default: 100.
+   */
   readonly maxHistory?: number
 }
 
@@ -143,6 +148,7 @@ export class ConfigService extends Service {
 
   constructor(options: ConfigServiceOptions) {
     super('config', configRequirements, options)
+    assertServiceOptions(options, ['maxHistory'])
     preloadValidator()
     const { store, world } = this
     const { maxHistory } = options
@@ -150,7 +156,7 @@ export class ConfigService extends Service {
       store,
       world,
       box: new SecretBox(options.secrets, world.random),
-      maxHistory: wholeNumber('maxHistory', maxHistory ?? configDefaults.maxHistory, 2, 1_000),
+      maxHistory: maxHistory === undefined ? undefined : wholeNumber('maxHistory', maxHistory, 2, 1_000),
     }
   }
 

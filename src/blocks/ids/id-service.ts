@@ -4,6 +4,7 @@ import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
 import { leaseTtlMs, shortText } from '../../core/block/names.ts'
+import { assertServiceOptions } from '../../core/block/service-options.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import { defaultLayout, layoutOf, type SnowflakeLayout } from '../../protocols/snowflake/layout.ts'
 import { explainIdIn, type IdExplanation, layoutConflict } from './explain-id.ts'
@@ -55,6 +56,7 @@ export class IdService extends Service {
 
   constructor(options: IdServiceOptions) {
     super('ids', idRequirements, options)
+    assertServiceOptions(options, ['label', 'maxOpen'])
     this.#label = shortText('label', options.label, 256) ?? 'unnamed'
     this.#maxOpen = wholeNumber('maxOpen', options.maxOpen ?? defaultMaxOpen, 1, 1_000_000)
     this.uuids = new Uuids(options.world)

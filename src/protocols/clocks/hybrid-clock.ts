@@ -1,3 +1,4 @@
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 
 /**
@@ -53,6 +54,7 @@ export class HybridClock {
 
   /** Creates a clock. After a restart, pass `last` to avoid repeating timestamps. */
   constructor(options: HybridClockOptions = {}) {
+    assertKnownOptions(options, ['last', 'maxSkewMs'])
     const { last = 0n, maxSkewMs = hybridClockDefaults.maxSkewMs } = options
     if (!Number.isFinite(maxSkewMs) || maxSkewMs < 0 || maxSkewMs > 2 ** 47)
       throw invalidArgument('maxSkewMs', maxSkewMs, 'milliseconds from 0 to 2^47')

@@ -1,3 +1,4 @@
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { assert } from '../../core/base/assert.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
@@ -45,6 +46,7 @@ export class HistoryRecorder {
 
   /** Creates a recorder that timestamps events with `clock`. */
   constructor(clock: Pick<Clock, 'monotonicMs'>, options: HistoryRecorderOptions = {}) {
+    assertKnownOptions(options, ['maxCalls', 'sink'])
     this.#clock = clock
     this.#maxCalls = options.maxCalls ?? 1_000_000
     this.#sink = options.sink

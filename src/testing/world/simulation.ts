@@ -1,5 +1,6 @@
 import { assert } from '../../core/base/assert.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { drive } from './driver.ts'
 import { type ScheduledEvent, VirtualTime } from './virtual-time.ts'
@@ -53,6 +54,7 @@ export class Simulation {
 
   /** Creates a simulation with no processes, at time 0. */
   constructor(options: SimulationOptions) {
+    assertKnownOptions(options, ['seed', 'logCapacity', 'onEvent', 'maxEvents', 'around'])
     this.seed = options.seed
     this.around = options.around
     this.#maxEvents = options.maxEvents ?? 50_000_000

@@ -14,6 +14,7 @@ import { versionFor } from '../staged-release.ts'
 import { checkConfigVersions, type SeenConfig } from './config-versions.ts'
 import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
 import {
+  partsOf,
   insisted,
   repeatedly,
   succeeded,
@@ -38,7 +39,7 @@ const serviceName = (number: number): string => `service${number}`
 const instanceOf = (name: string): string => name.split('.')[0] as string
 
 async function isListed(user: User): Promise<boolean> {
-  const config = new ConfigService(user)
+  const config = new ConfigService(partsOf(user))
   return (await insisted(user, () => config.instances('succession'))).length > 0
 }
 
@@ -50,7 +51,7 @@ class ConfigWorkload extends Workload<ConfigReader> {
   #number = 0
 
   async take(user: User): Promise<void> {
-    new ConfigService(user).open('succession', { instance: 'mortal' })
+    new ConfigService(partsOf(user)).open('succession', { instance: 'mortal' })
     while (!(await isListed(user))) await pause(user.world, 50)
   }
 
@@ -63,7 +64,7 @@ class ConfigWorkload extends Workload<ConfigReader> {
   }
 
   async use(user: User): Promise<void> {
-    const config = new ConfigService({ ...user, maxHistory: 1_000 })
+    const config = new ConfigService({ ...partsOf(user), maxHistory: 1_000 })
     await repeatedly(user, config, async () => {
       if (await succeeded(user, () => this.#write(user, config), refusals)) this.rounds++
       await pause(user.world, 200)
@@ -71,7 +72,7 @@ class ConfigWorkload extends Workload<ConfigReader> {
   }
 
   override async observe(user: User): Promise<void> {
-    const config = new ConfigService(user)
+    const config = new ConfigService(partsOf(user))
     const instance = instanceOf(user.name)
     for (let i = 1; i <= user.configuration.things; i++) {
       const service = serviceName(i)

@@ -4,7 +4,14 @@ import { IdService } from '../id-service.ts'
 import type { SnowflakeGenerator } from '../snowflake-types.ts'
 import { checkIdsUnique } from './ids-unique.ts'
 import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
-import { insisted, repeatedly, succeeded, tried, type User } from '../../../testing/recipe-simulation/user.ts'
+import {
+  partsOf,
+  insisted,
+  repeatedly,
+  succeeded,
+  tried,
+  type User,
+} from '../../../testing/recipe-simulation/user.ts'
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
 
 /** Fewer worker ids than generators at times, so that they are passed on. */
@@ -19,7 +26,7 @@ class IdWorkload extends Workload {
   readonly counts = { generators: 0, ids: 0, segmentIds: 0, refused: 0, clockBack: 0 }
 
   async take(user: User): Promise<void> {
-    const service = new IdService(user)
+    const service = new IdService(partsOf(user))
     // The one worker id that there is.
     const only = { layout: { workerBits: 0 }, ttl: user.configuration.ttlMs, reserve: '100ms' } as const
     const generator = await insisted(user, () => service.snowflake('succession', only))
@@ -27,7 +34,7 @@ class IdWorkload extends Workload {
   }
 
   async use(user: User): Promise<void> {
-    const service = new IdService(user)
+    const service = new IdService(partsOf(user))
     const closing = { close: () => service.close().catch(() => {}) }
     await repeatedly(user, closing, () => this.#generate(user, service))
   }

@@ -8,6 +8,7 @@ import { checkFencedWrites } from '../../../testing/invariants/lock-exclusive.ts
 import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
 import { guardedKey } from '../../../testing/store-simulation/lock-client.ts'
 import {
+  partsOf,
   insisted,
   repeatedly,
   succeeded,
@@ -26,13 +27,13 @@ class LockWorkload extends Workload<Lock> {
   readonly counts = { extended: 0, reentered: 0, staleRefused: 0, gaveUpWaiting: 0, waited: 0 }
 
   async take(user: User): Promise<void> {
-    const service = new LockService(user)
+    const service = new LockService(partsOf(user))
     const wait = { ttl: user.configuration.ttlMs, waitTimeout: '1m' } as const
     this.#acquired(user, await insisted(user, () => service.acquire('lock1', wait)))
   }
 
   async use(user: User): Promise<void> {
-    await repeatedly(user, new LockService(user), (service) => this.#holdOnce(user, service))
+    await repeatedly(user, new LockService(partsOf(user)), (service) => this.#holdOnce(user, service))
   }
 
   /** Whoever is told that it has a lock is the first in its line. */

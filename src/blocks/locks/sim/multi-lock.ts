@@ -1,3 +1,4 @@
+import { partsOf } from '../../../testing/recipe-simulation/user.ts'
 import { LockService } from '../lock.ts'
 import type { CreateWorkload } from '../../../testing/recipe-simulation/workload.ts'
 import { type Holding, holdingOf, type SharedKind, SharedRightsWorkload } from './shared-rights.ts'
@@ -8,7 +9,7 @@ const multiLocks: SharedKind = {
   prefix: '/althing/locks/',
   rule: { kind: 'permits', limit: 1 },
   open: (user) => {
-    const service = new LockService(user)
+    const service = new LockService(partsOf(user))
     const take = async (names: readonly string[], waitTimeout: string | number): Promise<Holding> => {
       const locks = await service.acquireAll(names, { ttl: user.configuration.ttlMs, waitTimeout })
       return holdingOf(

@@ -1,3 +1,4 @@
+import { partsOf } from '../../../testing/recipe-simulation/user.ts'
 import { LockService } from '../lock.ts'
 import type { CreateWorkload } from '../../../testing/recipe-simulation/workload.ts'
 import { type Holding, holdingOf, type SharedKind, SharedRightsWorkload } from './shared-rights.ts'
@@ -6,7 +7,7 @@ const readWriteLocks: SharedKind = {
   prefix: '/althing/locks/',
   rule: { kind: 'readers-or-one-writer' },
   open: (user) => {
-    const service = new LockService(user)
+    const service = new LockService(partsOf(user))
     const take = async (mode: 'read' | 'write', waitTimeout: string | number): Promise<Holding> => {
       const lock = await service.acquire('book', { mode, ttl: user.configuration.ttlMs, waitTimeout })
       return holdingOf(lock, [lock.fence], [{ name: 'book', weight: mode === 'write' ? 1 : 0 }])

@@ -1,3 +1,4 @@
+import { partsOf } from '../../../testing/recipe-simulation/user.ts'
 import { SemaphoreService } from '../semaphore.ts'
 import type { CreateWorkload } from '../../../testing/recipe-simulation/workload.ts'
 import {
@@ -13,7 +14,7 @@ const semaphores: SharedKind = {
   prefix: '/althing/semaphores/',
   rule: { kind: 'permits', limit },
   open: (user) => {
-    const service = new SemaphoreService(user)
+    const service = new SemaphoreService(partsOf(user))
     const take = async (permits: number, waitTimeout: string | number): Promise<Holding> => {
       const { ttlMs: ttl } = user.configuration
       const permit = await service.acquire('permits', { permits, limit, ttl, waitTimeout })

@@ -1,3 +1,4 @@
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { Operation } from '../../history/operation.ts'
 import { FindingsCollector, type FindingsResult, type Verdict } from '../verdict.ts'
@@ -27,6 +28,7 @@ export function checkSequentialConsistency(
   operations: readonly Operation[],
   options: SequentialOptions = {},
 ): SequentialResult {
+  assertKnownOptions(options, ['maxSteps', 'sessionOf'])
   const { maxSteps = 1_000_000 } = options
   wholeNumber('maxSteps', maxSteps, 1)
   const findings = new FindingsCollector()
