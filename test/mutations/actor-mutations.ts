@@ -6,6 +6,24 @@ const writer = { file: 'blocks/actors/storage/writer.ts', recipe: 'actors' } as 
 
 export const actorMutations: readonly Mutation[] = [
   {
+    name: 'actor-call-overtakes-a-tell',
+    file: 'blocks/actors/calling/caller.ts',
+    find: 'this.#sent.mayHave(id) && !this.#skipsMailbox(call)',
+    replace: 'this.#sent.mayHave(id) && this.#skipsMailbox(call)',
+    source: 'a tell goes through the store, and a call straight to the host',
+    expected: ['awaited-order'],
+    recipe: 'actors',
+  },
+  {
+    name: 'actor-stops-a-slow-tell-unasked',
+    file: 'blocks/actors/actor-kind.ts',
+    find: 'return this.#options.timeout ?? Infinity',
+    replace: 'return this.#options.timeout ?? 60_000',
+    source: 'a default timeout discards work that is only slow, and repeats it',
+    expected: ['slow-work-runs-once'],
+    recipe: 'actors',
+  },
+  {
     ...writer,
     name: 'actor-answers-before-its-write',
     find: 'if (actor?.lastWrite === undefined) return give(answer)',

@@ -132,10 +132,11 @@ describe('waiting', () => {
     })
   })
 
-  test('a method that never ends is given up', async () => {
+  test('a method that never ends is given up at its timeout', async () => {
     await simulate(async (app) => {
       let lost: AbortSignal | undefined
       const counters = openCounters(app, {
+        timeout: '1m',
         run(self) {
           self.set('count', 1)
           lost = self.lost
@@ -143,7 +144,10 @@ describe('waiting', () => {
         },
       })
       await counters.host()
-      await expect(counters.call('a', 'run')).rejects.toMatchObject({ code: 'timeout', outcome: 'unknown' })
+      await expect(counters.call('a', 'run', '', { timeout: '15s' })).rejects.toMatchObject({
+        code: 'timeout',
+        outcome: 'unknown',
+      })
       expect(await counters.call('a', 'get', undefined, { timeout: 60_000 })).toBe(0)
       expect(lost?.aborted).toBe(true)
     })

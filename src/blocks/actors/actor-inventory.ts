@@ -13,6 +13,7 @@ export const actorInventory: BlockData = {
     { prefix: '/althing/actors/*/receipts/', lifetime: 'expiring' },
     { prefix: '/althing/actors/*/results/', lifetime: 'expiring' },
     { prefix: '/althing/actors/*/mail/', lifetime: 'durable', decode: recordIn },
+    { prefix: '/althing/actors/*/crashes/', lifetime: 'durable', decode: recordIn },
     { prefix: '/althing/actors/*/live/schema', lifetime: 'durable', decode: recordIn },
     { prefix: '/althing/actors/*/told/', lifetime: 'expiring' },
     { prefix: '/althing/actors/*/timers/', lifetime: 'durable', decode: recordIn },

@@ -16,6 +16,7 @@
 //     results/HASH             the result of a call whose key must last   on a lease that nobody renews
 //     results/.ACTOR.HASH      empty; lists that result for an erasure    on the same lease
 //     mail/PARTITION/ORDER     a tell, until its method's changes are stored
+//     crashes/PARTITION        how many owners in a row have died on its backlog; always in the main store
 //
 // All other keys also begin with their partition. A tab ends an id or a name, which cannot contain one.
 //
@@ -51,6 +52,7 @@
 import type { ProcessRecord } from '../../core/base/version.ts'
 import { byteStringFromText } from '../../core/base/bytes.ts'
 import { placementKeys } from '../../core/block/actor-placement.ts'
+import type { StatedOptions } from './stated-options.ts'
 
 export { actorsPrefix, partitionOf } from '../../core/block/actor-placement.ts'
 
@@ -87,6 +89,7 @@ export interface HostRecord extends ProcessRecord {
   /** Includes the built-in methods. During a deploy, they differ between hosts. */
   readonly methods: readonly string[]
   readonly version?: number | undefined
+  readonly stated?: StatedOptions | undefined
   /** It takes no partitions, and only finishes its running methods. */
   readonly isLeaving?: boolean | undefined
 }
@@ -103,6 +106,13 @@ export interface FiguresRecord {
   readonly awake: number
 }
 
+export interface CrashRecord {
+  /** Includes the owner that has written it, which deletes it unless it dies. */
+  readonly crashes: number
+  /** The key of the tell or timer that is running alone. */
+  readonly alone?: string | undefined
+}
+
 export interface MailRecord {
   readonly id: string
   readonly method: string
@@ -115,6 +125,8 @@ export interface MailRecord {
   readonly isTimer?: boolean
   /** Always written: without it, a host of the previous release may not retry a tell that throws. */
   readonly isRetried?: true | undefined
+  /** The option of a sender outside any actor. Its host may not have it. */
+  readonly attempts?: number | undefined
   readonly traceparent?: string
   /** The tells in a row that have carried this trace, this one included. */
   readonly hops?: number
@@ -162,6 +174,7 @@ export class ActorKeys {
   readonly receipts: string
   readonly results: string
   readonly mail: string
+  readonly crashes: string
   readonly homes: string
   readonly mover: string
   readonly relays: string
@@ -186,6 +199,7 @@ export class ActorKeys {
     this.receipts = `${root}receipts/`
     this.results = `${root}results/`
     this.mail = `${root}mail/`
+    this.crashes = `${root}crashes/`
     this.homes = `${root}live/homes`
     this.mover = `${root}live/mover`
     this.relays = `${root}live/relays`

@@ -2,7 +2,7 @@ import { isDate } from '../../core/base/any-realm.ts'
 import { type WorkPort, workPorts } from '../../core/block/owned-work.ts'
 import { checkOptionNames } from '../../core/contracts/call-options.ts'
 import { byteStringFromText } from '../../core/base/bytes.ts'
-import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import type { OptionConflict, Statement } from '../../core/block/stated-options.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { checkedName, keySegment } from '../../core/block/names.ts'
@@ -13,6 +13,7 @@ import { ActorKeys } from './actor-keys.ts'
 import type { ActorContextMethods, ActorsOptions } from './actor-types.ts'
 import type { ActorTarget } from './effect-types.ts'
 import { RetryPolicy } from './retry-policy.ts'
+import { mergedOptions, type StatedOptions, statedOptions } from './stated-options.ts'
 
 export type AnyState = Readonly<Record<string, unknown>>
 export type AnyOptions = ActorsOptions<AnyState, unknown, ActorContextMethods<AnyState, unknown>> & {
@@ -52,26 +53,25 @@ export class ActorKind {
   /** `undefined`: the number that the store has, or the default. */
   readonly partitions: number | undefined
   readonly watched: readonly string[]
-  readonly keepKeysMs: number
+  /** Methods get {@link initialState} instead. */
   readonly defaults: AnyState
   /** Each part, with the start of its keys. */
   readonly parts: ReadonlyMap<string, string>
   readonly methods: ReadonlyMap<string, AnyMethod>
   readonly wake: AnyOptions['wake']
   readonly sleep: AnyOptions['sleep']
-  /** The definition sets `timeout`. */
-  readonly hasTimeout: boolean
-  readonly timeoutMs: number
-  /** How long a caller waits by default, and at most. */
-  readonly callMs: number
-  readonly maxCallMs: number
+  readonly stated: StatedOptions
   readonly readOnly: ReadonlySet<string>
-  readonly retry: RetryPolicy
   readonly version: number
   readonly migrate: AnyOptions['migrate']
   readonly copiesValues: boolean
   /** Of the targets that are Althing's own workflows and queues. */
   readonly ports: readonly WorkPort[]
+  /** Between the options of the hosts. */
+  conflicts: readonly OptionConflict[] = []
+  /** Includes those of the hosts. */
+  #options: StatedOptions
+  readonly #hasDates: boolean
   readonly #targets: readonly ActorTarget[]
   readonly #schemas: ReadonlyMap<string, StandardSchema>
 
@@ -89,14 +89,10 @@ export class ActorKind {
       partitions === undefined ? undefined : wholeNumber('partitions', partitions, 1, partitionsMax)
     this.parts = new Map(partNames(state).map((part) => [part, byteStringFromText(`${prefix}${part}/`)]))
     this.watched = namesAmong('watched', options.watched, this.parts, 'state fields')
-    this.hasTimeout = options.timeout !== undefined
-    this.timeoutMs = durationArgument('timeout', options.timeout ?? '1m', 1)
-    if (this.timeoutMs > 86_400_000) throw invalidArgument('timeout', options.timeout, 'at most 1d')
-    this.callMs = 15_000 + (this.hasTimeout ? this.timeoutMs : 0)
-    this.maxCallMs = Math.max(60_000, this.hasTimeout ? 10 * this.timeoutMs : 0)
-    const keepKeysMs = durationArgument('keepKeysFor', options.keepKeysFor ?? '1d', 1)
-    this.keepKeysMs = Math.max(keepKeysMs, this.hasTimeout ? this.maxCallMs : 0)
-    this.defaults = frozenJson('state', { ...state })
+    this.stated = statedOptions(options)
+    this.#options = this.stated
+    this.defaults = withOwnDates(frozenJson('state', { ...state }))
+    this.#hasDates = withOwnDates(this.defaults) !== this.defaults
     this.#schemas = checkedSchemas('schemas', options.schemas ?? {})
     this.methods = checkedMethods(methods, this.#schemas)
     if (wake !== undefined) assertFunction('wake', wake)
@@ -104,7 +100,6 @@ export class ActorKind {
     this.wake = wake
     this.sleep = sleep
     this.readOnly = new Set(namesAmong('readOnly', options.readOnly, this.methods, 'methods'))
-    this.retry = new RetryPolicy(options)
     this.version = wholeNumber('version', options.version ?? 1, 1, Number.MAX_SAFE_INTEGER)
     if (migrate !== undefined || this.version > 1) assertFunction('migrate', migrate)
     this.migrate = migrate
@@ -112,6 +107,42 @@ export class ActorKind {
     this.copiesValues = copyValues
     this.#targets = checkedTargets(options.targets)
     this.ports = this.#targets.flatMap((target) => workPorts.get(target) ?? [])
+  }
+
+  /** `Infinity` unless a definition sets `timeout`. */
+  get timeoutMs(): number {
+    return this.#options.timeout ?? Infinity
+  }
+
+  get hasTimeout(): boolean {
+    return this.#options.timeout !== undefined
+  }
+
+  /** How long a caller waits by default. */
+  get callMs(): number {
+    return 15_000 + (this.#options.timeout ?? 0)
+  }
+
+  get maxCallMs(): number {
+    return Math.max(60_000, 10 * (this.#options.timeout ?? 0))
+  }
+
+  get keepKeysMs(): number {
+    return Math.max(this.#options.keepKeysFor ?? 86_400_000, this.hasTimeout ? this.maxCallMs : 0)
+  }
+
+  get retry(): RetryPolicy {
+    return new RetryPolicy(this.#options)
+  }
+
+  /** Takes over the options that the hosts have set. They are given oldest first. */
+  follow(hosts: readonly Statement<StatedOptions>[]): void {
+    this.#options = mergedOptions([...hosts, { program: '', options: this.stated }]).options
+    this.conflicts = mergedOptions(hosts).conflicts
+  }
+
+  initialState(): AnyState {
+    return this.#hasDates ? withOwnDates(this.defaults) : this.defaults
   }
 
   /** Throws `invalid-argument` unless `targets` has it. */
@@ -220,6 +251,25 @@ export function frozenJson<T>(field: string, value: T, depth = 0): T {
   } else if (!isDate(value))
     throw invalidArgument(`a value in ${field}`, `a ${value.constructor.name}`, 'JSON')
   return Object.freeze(value)
+}
+
+/** A frozen `Date` can still be changed, so none is shared. Parts of a frozen value that have no date are not copied. */
+export function withOwnDates<T>(value: T): T {
+  if (typeof value !== 'object' || value === null) return value
+  if (isDate(value)) return Object.freeze(new Date(value.getTime())) as T
+  const isPlain = isRecord(value)
+  const parts = isPlain
+    ? Object.entries(value)
+    : Symbol.iterator in value
+      ? [...(value as Iterable<unknown>)]
+      : []
+  const copies = parts.map(withOwnDates)
+  if (copies.every((copy, index) => Object.is(copy, parts[index]))) return value
+  const entries = copies as [string, unknown][]
+  if (Array.isArray(value)) return Object.freeze(copies) as T
+  if (isPlain) return Object.freeze(Object.fromEntries(entries)) as T
+  const collection = value.constructor.name === 'Map' ? new Map(entries) : new Set(copies)
+  return Object.freeze(Object.defineProperties(collection, frozenMethods)) as T
 }
 
 function refuseChange(): never {

@@ -153,12 +153,13 @@ export interface ActorsOptions<
   readonly methods: Methods
   /**
    * How long a method may run before `self.signal` fires and the call fails with `timeout`. Setting it also
-   * lets calls wait that long. Default `'1m'`, at most `'1d'`.
+   * lets calls wait that long. At most `'1d'`. Default: no limit, but a method is reported as stuck after
+   * five minutes.
    */
   readonly timeout?: Duration
   /**
-   * The names of methods that change nothing. They answer even while another method is running, and do not
-   * see its uncommitted changes.
+   * The names of methods that change nothing. They answer even while another method is running or a tell is
+   * waiting, and see only committed changes.
    */
   readonly readOnly?: readonly string[]
   /** The attempts of a tell, timer or effect before it becomes a dead letter. Default 10, but 3 if they time out. */
@@ -333,7 +334,8 @@ export interface Actors<Methods extends Readonly<Record<string, (self: never, in
   readonly name: string
   /**
    * Calls a method of the actor with this id. Resolves with its result once all state that it changed or read
-   * is stored. Rejects with the method's error.
+   * is stored. Rejects with the method's error. It runs after the tells that this process has awaited for the
+   * actor, unless the method is in `readOnly`.
    *
    * @example
    * ```ts

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { keysUnder, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
+import { reject } from '../../core/retries/retry-errors.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
 import { openCounters, spawnHost } from './actors.test-support.ts'
 
@@ -23,7 +24,7 @@ test('a step and a compensation that are repeated minutes later, at another host
       await saga.step('charge', (context) => add(-30, context), {
         compensate: (_, context) => add(30, context),
       })
-      throw new Error('sold out')
+      throw reject('sold out')
     })
     await expect(order.run(null)).rejects.toThrow('sold out')
     expect(seen).toEqual([-30, -30, 0, 0])

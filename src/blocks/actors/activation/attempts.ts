@@ -32,6 +32,8 @@ export interface Attempt {
   /** Follows the method's promise. Only `CallGraph` may await it. */
   ended: Promise<void> | undefined
   waits?: Waits
+  /** Present while it is reported as stuck. */
+  unname?: (() => void) | undefined
 }
 
 /** A `stopped` method was cancelled or timed out. */
@@ -160,6 +162,7 @@ export class Attempts {
   /** False if it has been given up already. */
   remove(attempt: Attempt): boolean {
     if (!this.running.delete(attempt)) return false
+    attempt.unname?.()
     if (attempt.isReader) attempt.actor.extras?.readers?.delete(attempt)
     else attempt.actor.attempt = undefined
     return true

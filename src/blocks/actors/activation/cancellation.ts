@@ -1,5 +1,7 @@
-// Stops a running method for a cancel, a destroy or its timeout. The attempt ends when the method does, or after `unwindMs`.
-import { actorLimits, builtIn, type Request } from '../actor-parts.ts'
+// Stops a running method for a cancel, a destroy or the user's timeout. The attempt ends when the method does, or after `unwindMs`.
+import { commandLine, nameSlowWork, stuckAfterMs } from '../../../core/block/stuck-work.ts'
+import { formatDurationMs } from '../../../core/base/duration.ts'
+import { actorLimits, builtIn, type Request, shownMethod } from '../actor-parts.ts'
 import type { Silo } from '../hosting/silo.ts'
 import type { Firing } from '../methods/built-in-methods.ts'
 import { cancellation, lostChanges, methodTimeout } from '../methods/method-errors.ts'
@@ -34,6 +36,9 @@ export function enforceTimeout(silo: Silo, attempt: Attempt, nowMs: number): voi
     if (!isReader) silo.catalog.apply(actor, 'retire')
     return silo.attempts.end(attempt, true, stop.error)
   }
+  if (request === undefined && nowMs - attempt.sinceMs >= actorLimits.unwindMs && awaitsDestroy(actor))
+    return silo.attempts.end(attempt, true, lostChanges(actor.id, 'it is being destroyed'))
+  if (silo.kind.timeoutMs === Infinity) return nameIfSlow(silo, attempt, nowMs - attempt.sinceMs)
   const limitMs = Math.max(silo.kind.timeoutMs, turn === undefined ? actorLimits.timeoutMsMax : 0)
   if (nowMs - attempt.sinceMs < limitMs || (turn === undefined && actor.lastWrite !== undefined)) return
   const error = methodTimeout(actor.id, request?.method ?? 'wake', limitMs)
@@ -42,6 +47,26 @@ export function enforceTimeout(silo: Silo, attempt: Attempt, nowMs: number): voi
   if (!isReader) silo.catalog.apply(actor, 'timeOut')
   if (turn === undefined) silo.attempts.end(attempt, true, error)
   else Turn.lose(turn, lostChanges(actor.id, error.message))
+}
+
+/** A `wake` that hangs must not keep its actor from being destroyed. */
+function awaitsDestroy({ mailbox = [], lastWrite }: Activation): boolean {
+  return (
+    lastWrite === undefined && mailbox.some((each) => each.method === builtIn.destroy && each.deadlineMs > 0)
+  )
+}
+
+function nameIfSlow({ parts, kind }: Silo, attempt: Attempt, forMs: number): void {
+  if (forMs < stuckAfterMs) return
+  const { id } = attempt.actor
+  const method = shownMethod(attempt.request?.method ?? 'wake')
+  attempt.unname ??= nameSlowWork(parts, {
+    subject: `actor ${kind.name}/${id} (slow)`,
+    message: `'${method}' of the actor '${id}' (type '${kind.name}') has been running for over ${formatDurationMs(stuckAfterMs)}`,
+    advice: `if it hangs, call cancel(id) or restart ${parts.program}. Give the actor type a timeout, which also allows a method to take that long`,
+    command: commandLine('actors show', kind.name, id),
+    forMs,
+  })
 }
 
 /** False if nothing is running that `by` can stop. */

@@ -140,7 +140,8 @@ export class Loader {
   }
 
   #parse(kvs: readonly (KeyValue | undefined)[]): Unpacked {
-    const { defaults, parts } = this.#silo.kind
+    const { parts } = this.#silo.kind
+    const defaults = this.#silo.kind.initialState()
     const texts: string[] = []
     if (kvs.every((kv) => kv === undefined)) return { state: defaults, texts, packed: undefined }
     const state = { ...defaults }

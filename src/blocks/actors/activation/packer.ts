@@ -68,7 +68,7 @@ export class Packer {
   }
 
   #parse(packed: string): Unpacked {
-    const state = { ...this.#parts.kind.defaults }
+    const state = { ...this.#parts.kind.initialState() }
     const texts = packed.split(separator)
     texts.forEach((text, index) => {
       if (text === '') return

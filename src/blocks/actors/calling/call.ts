@@ -27,6 +27,8 @@ export class Call implements Request {
   /** A host has it now. */
   isOut = false
   isOver = false
+  /** Present while it waits for its client's earlier tells. */
+  heldBack: AbortController | undefined
   /** Undoes what listens to the caller's signal. */
   unlisten: (() => void) | undefined
   readonly #owner: Caller
@@ -146,6 +148,7 @@ export class Call implements Request {
       // If it still waits for its actor, it does not start.
       this.#deadlineMs = 0
       this.unlisten?.()
+      this.heldBack?.abort()
       this.#owner.forget(this)
     }
     return true

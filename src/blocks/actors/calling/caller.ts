@@ -19,6 +19,7 @@ import { asIfSent, copyOf } from '../wire.ts'
 import { CallGraph } from './call-cycles.ts'
 import { Call, CopiedCall } from './call.ts'
 import { HostLink } from './host-link.ts'
+import { SentTells } from './sent-tells.ts'
 import { Teller } from './teller.ts'
 import { healthOf, refuseSoon } from '../../../core/contracts/store-health.ts'
 
@@ -57,6 +58,7 @@ export class Caller {
   readonly #graph: CallGraph
   readonly #links = new Map<string, HostLink>()
   readonly #workNames = new Map<string, string>()
+  readonly #sent: SentTells
   #teller: Teller | undefined
   #parked: Call[] = []
   #retry: Timer | undefined
@@ -71,6 +73,7 @@ export class Caller {
     this.#parts = parts
     this.#graph = CallGraph.of(parts.store)
     this.#graph.callers.add(this)
+    this.#sent = SentTells.of(parts)
     this.kind = parts.kind
     this.type = parts.kind.name
     this.clock = parts.world.clock
@@ -116,7 +119,8 @@ export class Caller {
     }
     const outage = this.#outage(call)
     if (outage !== undefined) return refuseSoon(this.#parts.world, outage)
-    this.#send(call, call.timeoutMs)
+    if (this.#sent.mayHave(id) && !this.#skipsMailbox(call)) this.#sendAfterTells(call)
+    else this.#send(call, call.timeoutMs)
     if (!call.isOver) this.#watch(call, given?.signal)
     return call.promise()
   }
@@ -222,6 +226,20 @@ export class Caller {
     else this.#linkTo(owner.host).send(call, partition, owner.token, leftMs)
   }
 
+  #sendAfterTells(call: Call): void {
+    const { signal } = (call.heldBack = new AbortController())
+    this.follow()
+    detached(() => this.#sent.untilHandled(call.id, signal)).then(
+      () => {
+        const leftMs = call.deadlineMs - this.clock.monotonicMs()
+        if (leftMs <= 0) return
+        call.heldBack = undefined
+        this.#send(call, leftMs)
+      },
+      (error: unknown) => call.refuse(error),
+    )
+  }
+
   #skipsMailbox({ method }: Call): boolean {
     return urgentMethods.includes(method) || this.#parts.kind.readOnly.has(method)
   }
@@ -237,6 +255,7 @@ export class Caller {
 
   #onView(view: View): void {
     this.view = view
+    this.kind.follow(view.hosts.map(({ program, stated = {} }) => ({ program, options: stated })))
     for (const [id, link] of this.#links) {
       if (view.hosts.some((host) => host.id === id)) continue
       this.#links.delete(id)
@@ -291,6 +310,8 @@ export class Caller {
   #whyLate(call: Call): string {
     if (this.view === undefined) return 'the store cannot be reached'
     if (this.view.hosts.length === 0) return 'no process hosts these actors; call host() in at least one'
+    if (call.heldBack !== undefined)
+      return "an earlier tell of this process to the actor is slow, or waits for a retry; only methods in 'readOnly' do not wait for it"
     const partition = partitionOf(call.id, this.view.owners.length)
     const host = this.view.owners[partition]?.host
     const trouble = host && this.#links.get(host.id)?.trouble
@@ -303,7 +324,7 @@ export class Caller {
     if (!call.isOut && this.view.homes !== undefined)
       return `its home '${homeOf(this.view.homes, partition)}' does not answer, or the actor is moving`
     if (!call.isOut) return 'the actor is moving to another host'
-    return "a method or the store is slow (set the actor type's 'timeout' for slow methods), or actors are calling each other in a cycle (break it with tell)"
+    return "a method or the store is slow (a method that has begun goes on; to wait longer, set the actor type's 'timeout'), or actors are calling each other in a cycle (break it with tell)"
   }
 
   #giveUp(call: Call, code: ErrorCode, what: string, cause?: unknown): void {

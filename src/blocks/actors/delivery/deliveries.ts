@@ -2,6 +2,7 @@ import type { ActorKeys } from '../actor-keys.ts'
 import type { Silo } from '../hosting/silo.ts'
 import type { Partition } from '../placement/partition.ts'
 import type { Write } from '../storage/write.ts'
+import { CrashGuard } from './crash-guard.ts'
 import { DeliveryLoop } from './delivery-loop.ts'
 import { tellLetter, timerLetter } from './inbound-routes.ts'
 import { Outbox } from './outbox.ts'
@@ -13,6 +14,7 @@ export class Deliveries {
   readonly tells: DeliveryLoop
   readonly outbox: Outbox
   readonly relay: Relay
+  readonly crashGuard: CrashGuard
   readonly #effects: DeliveryLoop
   readonly #loops: readonly DeliveryLoop[]
   readonly #window: TimerWindow
@@ -21,6 +23,7 @@ export class Deliveries {
   constructor(silo: Silo) {
     this.#keys = silo.kind.keys
     this.relay = new Relay(silo)
+    this.crashGuard = new CrashGuard(silo)
     this.outbox = new Outbox(silo)
     this.tells = new DeliveryLoop(silo, 'mail', (kv) => tellLetter(silo, kv))
     this.#window = new TimerWindow(silo.kind.ports, silo.world.clock, () => timers.resumeWaiting())
@@ -43,6 +46,7 @@ export class Deliveries {
   /** Call it every second. */
   tick(): void {
     this.#window.tick()
+    this.crashGuard.tick()
     for (const loop of this.#loops) loop.tick()
   }
 

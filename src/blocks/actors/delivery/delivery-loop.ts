@@ -13,7 +13,7 @@ import type { Silo } from '../hosting/silo.ts'
 import type { Partition } from '../placement/partition.ts'
 import type { HomeLink } from '../storage/home-link.ts'
 import { type PartitionStore, readInGroups } from '../storage/partition-store.ts'
-import { DeliveryQueue, type Letter, type Pass } from './delivery-queue.ts'
+import { type Delivery, DeliveryQueue, type Letter, type Pass } from './delivery-queue.ts'
 import { withEndingsInTurn } from './direct-endings.ts'
 import type { TimerWindow } from './timer-window.ts'
 import { UpcomingTimers } from './upcoming-timers.ts'
@@ -91,6 +91,7 @@ export class DeliveryLoop {
     const queue = this.#queues.get(partition.index)
     if (queue === undefined) return
     queue.forget(id, keys)
+    this.#silo.deliveries.crashGuard.forget(keys)
     this.#ring(queue)
   }
 
@@ -290,6 +291,7 @@ export class DeliveryLoop {
       if (pass.revision === undefined) queue.completeAt = revision
       const hasMore = this.#takePage(queue, pass, this.#inTurn(reply.kvs)) && reply.more
       pass.revision ??= revision
+      queue.hasBeenRead = true
       if (!hasMore) queue.pass = undefined
     }
   }
@@ -310,6 +312,7 @@ export class DeliveryLoop {
         epoch: queue.partition.store.epoch,
         limit: Math.min(pageSize.max, queue.taken.size + pageSize.min),
         skipped,
+        isFirst: !queue.hasBeenRead,
       }
       this.#ring(queue, Math.min(queue.releaseHolds(nowMs) - nowMs, this.#horizonMs))
     }
@@ -336,13 +339,13 @@ export class DeliveryLoop {
       }
       if (kv.key >= pass.next) pass.next = `${kv.key}\0`
       if (kv.modRevision > (pass.revision ?? Infinity)) queue.isDirty = true
-      else if (!queue.taken.has(kv.key)) this.#take(queue, pass.skipped, kv)
+      else if (!queue.taken.has(kv.key)) this.#take(queue, pass.skipped, kv, pass.isFirst)
     }
     pass.limit = queue.taken.size > takenBefore || kvs.length === 0 ? pageSize.min : pageSize.max
     return true
   }
 
-  #take(queue: DeliveryQueue, skipped: Pass['skipped'], kv: KeyValue): void {
+  #take(queue: DeliveryQueue, skipped: Pass['skipped'], kv: KeyValue, isInherited = false): void {
     const { world, kind } = this.#silo
     const letter = this.#letterOf(kv)
     if (letter === undefined) {
@@ -358,7 +361,7 @@ export class DeliveryLoop {
     }
     this.#inFlight++
     this.#window?.enter(this.#tray, kv.key)
-    letter.deliver({
+    const delivery: Delivery = {
       partition: queue.partition,
       isWithdrawn: () => !this.#mayDeliver(queue) || queue.isHeld(letter),
       waits: () => this.#window?.leave(letter.kv.key),
@@ -368,7 +371,9 @@ export class DeliveryLoop {
       },
       later: () => this.#postpone(queue, letter, retryMs),
       failed: (error) => this.#onFailure(queue, letter, error),
-    })
+    }
+    if (this.#tray === 'outbox') letter.deliver(delivery)
+    else this.#silo.deliveries.crashGuard.deliver(letter, delivery, isInherited)
   }
 
   #end(queue: DeliveryQueue, letter: Letter): void {
@@ -387,7 +392,12 @@ export class DeliveryLoop {
   #onFailure(queue: DeliveryQueue, letter: Letter, error: unknown): void {
     const { kind, world } = this.#silo
     if (queue.isHeld(letter) || !queue.partition.isOpen) return this.#postpone(queue, letter, retryMs)
-    const verdict = kind.retry.after(world, queue.attempts.get(letter.kv.key) ?? {}, error)
+    const verdict = kind.retry.after(
+      world,
+      queue.attempts.get(letter.kv.key) ?? {},
+      error,
+      letter.maxAttempts,
+    )
     const { attempts, delayMs } = verdict
     queue.attempts.set(letter.kv.key, verdict)
     const what = this.#tray === 'outbox' ? "an actor's effect" : 'a message to an actor'

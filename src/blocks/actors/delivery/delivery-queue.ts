@@ -12,6 +12,8 @@ export interface Letter extends Pick<Failure, 'actor' | 'type' | 'target' | 'inp
   readonly kv: KeyValue
   /** The letters of one actor and flow are delivered in order. `''` is ordered with all of the actor's flows. */
   readonly flow: string
+  /** Set by its sender. */
+  readonly maxAttempts?: number | undefined
   deliver(delivery: Delivery): void
 }
 
@@ -52,6 +54,8 @@ export interface Pass {
   limit: number
   /** Actors whose letters this pass leaves alone. */
   readonly skipped: Set<string>
+  /** It is the first since the takeover, and so finds what a former owner may have been running. */
+  readonly isFirst: boolean
 }
 
 const maxPerActor = 1_024
@@ -73,6 +77,7 @@ export class DeliveryQueue {
   /** The last pass took every letter up to this revision. `undefined` if some may be waiting in the store. */
   completeAt: number | undefined
   isReading = false
+  hasBeenRead = false
   watch: { readonly home: HomeLink; stop(): void } | undefined
   alarm: { readonly atMs: number; readonly timer: Timer } | undefined
   /** Only between passes. */

@@ -33,6 +33,7 @@ export function tellLetter(silo: Silo, kv: KeyValue): Letter | undefined {
     type,
     target: notice?.owner?.method ?? method,
     input,
+    maxAttempts: record.attempts,
     deliver,
   }
   return letter

@@ -262,6 +262,7 @@ export class Host implements ActorHost, LocalHost {
       stackId: isEphemeral ? world.network.stackId?.() : undefined,
       methods: [...kind.methods.keys(), ...Object.values(builtIn)],
       version: kind.version,
+      stated: kind.stated,
     }
     const peerKey = hostKey(record)
     this.#keyId = peerKey.id

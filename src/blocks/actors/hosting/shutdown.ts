@@ -45,6 +45,7 @@ export class Shutdown {
     if (fields.count > 0) silo.world.logger.log('warn', message, fields)
     for (const attempt of attempts.running) attempts.abandon(attempt)
     await silo.until(() => silo.writer.unstoredBytes === 0, silo.lease.ttlMs)
+    await silo.deliveries.crashGuard.clear(partitions.all)
   }
 
   /** Runs a method, so that `admits` knows its calls. */

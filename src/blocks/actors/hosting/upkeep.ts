@@ -1,6 +1,8 @@
 import { pause } from '../../../core/contracts/waiting.ts'
 import { putJson } from '../../../core/block/key-operations.ts'
 import { answerMs, generationMs } from '../../../core/block/pairing.ts'
+import { conflictAfterMs, conflictFinding } from '../../../core/block/stated-options.ts'
+import { commandLine, reportStuck } from '../../../core/block/stuck-work.ts'
 import { untilTickMs, forUpkeep } from '../../../core/contracts/beat.ts'
 import type { FiguresRecord } from '../actor-keys.ts'
 import { receiptStepMs } from '../receipts/receipts.ts'
@@ -26,6 +28,31 @@ export function startUpkeep(silo: Silo): void {
   void every(silo, generationMs / 2 + 500, () => silo.homes.checkPairings())
   void every(silo, receiptStepMs, (periods) => silo.writer.ageReceipts(periods), false)
   publishFigures(silo)
+  reportConflicts(silo)
+}
+
+/** Hosts disagree for a while in every deploy that changes an option. Only the oldest reports. */
+function reportConflicts(silo: Silo): void {
+  const { kind, parts } = silo
+  let hadConflicts = false
+  let report: AbortController | undefined
+  silo.signal.addEventListener('abort', () => report?.abort())
+  void every(silo, conflictAfterMs, () => {
+    const hasConflicts = kind.conflicts.length > 0 && silo.view.hosts[0]?.id === silo.id
+    if (!hasConflicts) {
+      report?.abort()
+      report = undefined
+    } else if (hadConflicts && report === undefined) {
+      const command = commandLine('actors hosts', kind.name)
+      report = new AbortController()
+      reportStuck(
+        parts,
+        conflictFinding(`the actor type '${kind.name}'`, kind.conflicts, command),
+        report.signal,
+      )
+    }
+    hadConflicts = hasConflicts
+  })
 }
 
 function publishFigures(silo: Silo): void {

@@ -28,7 +28,7 @@ export function ordinaryFailure(error: unknown): unknown {
 }
 
 export function methodTimeout(id: string, method: string, methodTimeoutMs: number): AlthingError {
-  const message = `'${shownMethod(method)}' of the actor '${id}' did not end within ${methodTimeoutMs} ms; to allow more, set the actor type's 'timeout'`
+  const message = `'${shownMethod(method)}' of the actor '${id}' did not end within ${methodTimeoutMs} ms; to allow more, raise the actor type's 'timeout'`
   return refusal('timeout', message, { methodTimeoutMs })
 }
 

@@ -11,7 +11,7 @@ import { checkedPriority, currentTraceparent } from '../../../core/messages/mess
 import { startTimeOf } from '../../../core/messages/start-time.ts'
 import type { Activation } from '../activation/activation.ts'
 import type { EffectRecord, MailRecord } from '../actor-keys.ts'
-import { type AnyState, frozenJson, kindsOfHandles } from '../actor-kind.ts'
+import { type AnyState, frozenJson, kindsOfHandles, withOwnDates } from '../actor-kind.ts'
 import type { ActorContext } from '../actor-types.ts'
 import type { ActorList, ActorMap, ActorTimers } from '../collection-types.ts'
 import type {
@@ -135,14 +135,16 @@ export class Turn implements ActorContext<AnyState, unknown> {
     if (start === undefined)
       throw invalidArgument('part', part, `one of the state's fields: ${[...parts.keys()].join(', ')}`)
     const what = `the state field '${part}'`
-    const bytes =
-      value === undefined ? undefined : checkedValue(what, fieldJson(part, value), this.#silo.limits)
+    const json = value === undefined ? undefined : fieldJson(part, value)
+    const bytes = json === undefined ? undefined : checkedValue(what, json, this.#silo.limits)
     const write = this.#change(what)
     write.put(start + byteStringFromText(this.id), bytes)
     if (watched.includes(part)) write.isWatched = true
     if (version > 1) Turn.draft(this).stampVersion(write)
     const state = { ...this.#state }
-    state[part] = value === undefined ? defaults[part] : value
+    // Only a text with a tab can hold a date.
+    state[part] =
+      json === undefined ? withOwnDates(defaults[part]) : json.includes('\t') ? withOwnDates(value) : value
     this.#state = Object.freeze(state)
   }
 
@@ -218,7 +220,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
 
   destroy(): void {
     if (this.#mode === 'destroyed') return
-    const { keys, prefix, parts, defaults } = this.#silo.kind
+    const { keys, prefix, parts } = this.#silo.kind
     const { id, partition } = this.#actor
     const write = this.#change("the actor's deletion")
     const draft = Turn.draft(this)
@@ -229,7 +231,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
     write.clear(prefixRange(keys.of('dead', partition.index, `${id}\t`)))
     draft.pending.clear()
     StoredTimers.of(draft).clear()
-    this.#state = defaults
+    this.#state = this.#silo.kind.initialState()
     this.#mode = 'destroyed'
   }
 

@@ -20,6 +20,7 @@ export async function handOver(
   const isStored = ({ unstoredCount, store }: Partition): boolean =>
     unstoredCount === 0 || (store.isStalled && silo.homes.unfencedCount === 0)
   await silo.until(() => partitions.every(isStored))
+  await silo.deliveries.crashGuard.clear(partitions)
   if (silo.signal.aborted || partitions.length === 0) return []
   silo.partitions.apply(partitions, 'release')
   await silo.catalog.deactivateAll(partitions)

@@ -114,6 +114,7 @@ export class OwnedPartitions {
       silo.deliveries.open(partition)
       void silo.deliveries.outbox.sweep(partition)
     }
+    silo.deliveries.crashGuard.sweepSoon()
     this.updateMask()
     traceOperation({ name: 'althing.actors.takeOver', subject: silo.kind.name }, () =>
       recallPartitions(silo, gained, (partition) => this.apply([partition], 'recovered')),

@@ -3,6 +3,7 @@ import { textFromBytes } from '../../../core/base/bytes.ts'
 import type { WatchEvent } from '../../../core/contracts/store.ts'
 import type { CommittedLog } from '../../../testing/invariants/committed-log.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import { isParked } from './slow-tell.ts'
 
 /** Two parts, which every change writes together. */
 export interface JournalState {
@@ -38,6 +39,9 @@ export class ActorJournals {
   readonly #told: [told: number, cause: number][] = []
   /** The items of each actor's list, which must mirror its journal. */
   readonly #lists = new Map<string, number[]>()
+  /** By a change: the tell to the same actor that its caller had awaited before. */
+  readonly #awaited = new Map<number, number>()
+  #hasParked = false
   #commandsRead = 0
 
   constructor(log: CommittedLog) {
@@ -49,6 +53,12 @@ export class ActorJournals {
     this.follow()
     const isOwed = ([told, cause]: [number, number]) => this.#stored.has(cause) && !this.#stored.has(told)
     return [...this.#causes].filter(isOwed).map(([told]) => told)
+  }
+
+  /** A message has been taken for the cause of crashes. Later ones pass it, like any dead letter. */
+  get hasParked(): boolean {
+    this.follow()
+    return this.#hasParked
   }
 
   lengthOf(id: string): number {
@@ -64,6 +74,11 @@ export class ActorJournals {
   /** `told` must be stored if `cause` is, and only then. */
   tells(cause: number, told: number): void {
     this.#causes.set(told, cause)
+  }
+
+  /** One caller sends `later` after it has awaited the tell of `earlier`. */
+  follows(earlier: number, later: number): void {
+    this.#awaited.set(later, earlier)
   }
 
   /** Its method throws, or its caller was told that nothing has changed. */
@@ -99,6 +114,8 @@ export class ActorJournals {
 
   /** Gives the id of the actor that the event is about. */
   #take(event: WatchEvent): string[] {
+    if (event.type === 'put' && event.kv.key.includes('/journals/dead/'))
+      this.#hasParked ||= isParked(textFromBytes(event.kv.value))
     const owner = event.type === 'put' ? /\/(\w+)\tlist\tjournal\t./.exec(event.kv.key)?.[1] : undefined
     if (event.type === 'put' && owner !== undefined) {
       const list = this.#lists.get(owner) ?? []
@@ -140,6 +157,12 @@ export class ActorJournals {
           `actor ${id} has applied the state change ${change} twice`,
         )
       if (this.#forbidden.has(change)) throw failedButStored(change)
+      const earlier = this.#awaited.get(change)
+      if (earlier !== undefined && !this.#stored.has(earlier) && !this.#hasParked)
+        throw new InvariantViolation(
+          'awaited-order',
+          `actor ${id} has applied the change ${change} before the tell ${earlier}, which its caller had awaited first`,
+        )
       this.#stored.add(change)
       if (cause !== undefined) this.#told.push([change, cause])
     }

@@ -8,8 +8,9 @@ import { asAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import { reject } from '../../../core/retries/retry-errors.ts'
 import { ActorJournals, journalPrefix, type JournalState, type JournalView } from './actor-journals.ts'
+import { replayParked, SlowTell } from './slow-tell.ts'
 import { InvariantViolation } from '../../../testing/invariants/violation.ts'
-import { insisted, rest, tried, type User } from '../../../testing/recipe-simulation/user.ts'
+import { insisted, rest, succeeded, tried, type User } from '../../../testing/recipe-simulation/user.ts'
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
 import { epochMs } from '../../../testing/world/simulated-clock.ts'
 
@@ -48,6 +49,8 @@ class ActorWorkload extends Workload {
     jobs: 0,
     slow: 0,
     repeats: 0,
+    awaitedTells: 0,
+    slowTells: 0,
     unanswered: 0,
     thrown: 0,
     hostsClosed: 0,
@@ -60,6 +63,8 @@ class ActorWorkload extends Workload {
   readonly #newest = new Map<string, { readonly token: number; readonly user: string }>()
   /** For each change that adds a job: the id under which the queue has received it. */
   readonly #jobs = new Map<number, string | undefined>()
+  /** It makes a run a minute longer. */
+  readonly #slowTell = this.stage.random('slow').chance(0.25) ? new SlowTell() : undefined
   #lastNumber = 0
 
   async take(user: User): Promise<void> {
@@ -67,12 +72,19 @@ class ActorWorkload extends Workload {
     const endMs = user.nowMs() + toldMsMax
     const hasKeys = (prefix: string): boolean =>
       this.stage.log.model.range({ ...prefixRange(prefix), countOnly: true }).count > 0
-    while (pending.some(hasKeys) && user.nowMs() < endMs) {
+    do {
       // Timers follow the host's clock, which a fault may have set back by hours.
       const behindMs = epochMs + user.nowMs() - user.world.clock.wallMs()
       if (behindMs > 500) await Promise.all(ids.map((id) => tried(user, () => actors.skipTime(id, behindMs))))
       await pause(user.world, 100)
-    }
+      if (this.#journals.hasParked) await replayParked(user, actors)
+    } while (pending.some(hasKeys) && user.nowMs() < endMs)
+  }
+
+  override async observe(user: User): Promise<void> {
+    if (this.#slowTell === undefined || !user.name.includes('observer1')) return
+    await this.#slowTell.run(user)
+    this.counts.slowTells++
   }
 
   override async takeOver(user: User): Promise<void> {
@@ -200,6 +212,7 @@ class ActorWorkload extends Workload {
           : this.#change(user, actors, random.pick(some)),
       )
       await Promise.all(calls)
+      if (random.chance(0.15)) await this.#tellAndGoOn(user, actors, random.pick(some))
       await pause(user.world, 60)
       await rest(user)
     }
@@ -214,6 +227,17 @@ class ActorWorkload extends Workload {
     const before = this.#check(() => this.#journals.lengthOf(id)) ?? 0
     const view = await tried(user, () => actors.call(id, method, undefined, { timeout: 5_000 }))
     if (view !== undefined) this.#check(() => this.#journals.checkAnswer(id, view, before))
+  }
+
+  /** Awaits a tell, and then sends the same actor another change. */
+  async #tellAndGoOn(user: User, actors: Journals, id: string): Promise<void> {
+    const plain = (): Change => ({ number: ++this.#lastNumber, waitMs: 0, fails: false, addsJob: false })
+    const [earlier, later] = [plain(), plain()]
+    if (!(await succeeded(user, () => actors.tell(id, 'change', earlier)))) return
+    this.counts.awaitedTells++
+    this.#journals.follows(earlier.number, later.number)
+    if (user.random.chance(0.3)) await tried(user, () => actors.tell(id, 'change', later))
+    else await tried(user, () => actors.call(id, 'change', later, { timeout: 5_000 }))
   }
 
   /** With a key of its own, the call is sometimes made again, whatever became of it. */

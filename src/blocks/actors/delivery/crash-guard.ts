@@ -1,0 +1,226 @@
+// A tell or timer that kills its host would kill every later owner of its partition too. A write for each delivery would
+// cost too much, so a host only records that it works on the backlog which it has inherited, and deletes that record
+// afterwards. Records that stay count the crashes. Then the backlog runs one by one, and a crash names its cause.
+import { detached } from '../../../core/base/async-context.ts'
+import { prefixRange } from '../../../core/base/bytes.ts'
+import { createDeferred } from '../../../core/base/deferred.ts'
+import { objectFromBytes } from '../../../core/base/json-bytes.ts'
+import { crashReason, suspectCrashes } from '../../../core/block/interrupted-work.ts'
+import { deleteKey, putJson } from '../../../core/block/key-operations.ts'
+import { SharedReads } from '../../../core/block/shared-reads.ts'
+import { SharedWrites } from '../../../core/block/shared-writes.ts'
+import { stuckAfterMs } from '../../../core/block/stuck-work.ts'
+import type { Operation, Store } from '../../../core/contracts/store.ts'
+import { settledWithin } from '../../../core/contracts/waiting.ts'
+import { reject } from '../../../core/retries/retry-errors.ts'
+import type { CrashRecord } from '../actor-keys.ts'
+import type { Silo } from '../hosting/silo.ts'
+import type { Partition } from '../placement/partition.ts'
+import type { Delivery, Letter } from './delivery-queue.ts'
+
+/** One partition, while its inherited letters are in flight. */
+interface Recovery {
+  readonly partition: Partition
+  /** A suspect may wait for others until then, and afterwards runs beside them. */
+  readonly untilMs: number
+  /** What the former owners have left. */
+  before: Partial<CrashRecord>
+  /** Ends when the last letter so far has been started. */
+  starts: Promise<unknown>
+  /** Ends with the last write of its record. */
+  writes: Promise<unknown>
+  /** Inherited letters that have not ended, and others that wait behind them. */
+  open: number
+}
+
+/** The suspects of all actor types of one client. Two at once would share the blame. */
+interface Suspects {
+  starts: Promise<unknown>
+  readonly running: Set<Promise<void>>
+  /** Withdraws the record that the running one is alone. */
+  unmark?: (() => Promise<unknown>) | undefined
+}
+
+const suspectsOfClients = new WeakMap<Store, Suspects>()
+/** Deliveries go on without the record, if the main store does not answer. */
+const recordMs = 2_000
+/** By this tick after a takeover, every inherited backlog has been read. */
+const sweepTicks = 10
+
+/** Moves a tell or timer to the dead letters if it keeps killing its host. */
+export class CrashGuard {
+  readonly #silo: Silo
+  readonly #reads: SharedReads
+  readonly #writes: SharedWrites
+  readonly #suspects: Suspects
+  readonly #recoveries = new Map<Partition, Recovery>()
+  /** The keys of the letters that have not been started. */
+  readonly #waiting = new Set<string>()
+  #ticksToSweep = 0
+  #clearing: Promise<unknown> = Promise.resolve()
+
+  constructor(silo: Silo) {
+    const { store, world } = silo
+    this.#silo = silo
+    this.#reads = new SharedReads(store, world)
+    this.#writes = new SharedWrites(store, () => false)
+    this.#suspects = suspectsOfClients.get(store) ?? { starts: Promise.resolve(), running: new Set() }
+    suspectsOfClients.set(store, this.#suspects)
+  }
+
+  /** Starts the letters of a partition in the order given. An inherited one was due before this host took over. */
+  deliver(letter: Letter, delivery: Delivery, isInherited: boolean): void {
+    const known = this.#recoveries.get(delivery.partition)
+    if (known === undefined && !isInherited) return letter.deliver(delivery)
+    const recovery = known ?? this.#begin(delivery.partition)
+    recovery.open++
+    this.#waiting.add(letter.kv.key)
+    recovery.starts = recovery.starts.then(() => {
+      if (isInherited) return this.#startInherited(recovery, letter, delivery)
+      recovery.open--
+      return this.#start(letter, delivery)
+    })
+  }
+
+  /** Call it when letters have been deleted without a delivery. */
+  forget(keys: readonly string[]): void {
+    for (const key of keys) this.#waiting.delete(key)
+  }
+
+  /** Call it after a takeover. */
+  sweepSoon(): void {
+    this.#ticksToSweep = sweepTicks
+  }
+
+  /** Call it every second. */
+  tick(): void {
+    if (--this.#ticksToSweep === 0)
+      this.#clearing = this.#clearing.then(() =>
+        settledWithin(this.#silo.world, this.#sweep(), recordMs, false),
+      )
+    for (const { partition, open } of this.#recoveries.values()) if (open === 0) void this.clear([partition])
+  }
+
+  /** Await it before partitions are given up in good order, which must not count as a crash. */
+  async clear(partitions: readonly Partition[]): Promise<void> {
+    const writes = partitions.flatMap((partition) => {
+      const recovery = this.#recoveries.get(partition)
+      if (recovery === undefined) return []
+      const deleted = this.#write(recovery, deleteKey(this.#keyOf(partition)))
+      this.#recoveries.delete(partition)
+      return [deleted]
+    })
+    if (writes.length > 0) this.#clearing = Promise.all([this.#clearing, ...writes]).then(() => {})
+    await this.#clearing
+  }
+
+  /** A host may have died just after its backlog was done. That must not count against a later one. */
+  async #sweep(): Promise<void> {
+    const { store, kind, partitions } = this.#silo
+    const { kvs } = await store.range({ ...prefixRange(kind.keys.crashes), keysOnly: true })
+    const done = new Set(
+      partitions.all.filter((each) => !this.#recoveries.has(each)).map((each) => this.#keyOf(each)),
+    )
+    const stale = kvs.filter(({ key }) => done.has(key))
+    await Promise.all(stale.map(({ key }) => this.#writes.write({ compare: [], then: [deleteKey(key)] })))
+  }
+
+  #begin(partition: Partition): Recovery {
+    const { world, nowMs } = this.#silo
+    const read = async (): Promise<void> => {
+      await this.#clearing
+      const [kv] = await this.#reads.read([this.#keyOf(partition)])
+      recovery.before = (kv && objectFromBytes<CrashRecord>(kv.value)) ?? {}
+    }
+    const writes = detached(() => settledWithin(world, read(), recordMs))
+    const starts = detached(() => writes.then(() => this.#record(recovery)))
+    const recovery: Recovery = {
+      partition,
+      untilMs: nowMs + stuckAfterMs,
+      before: {},
+      starts,
+      writes,
+      open: 0,
+    }
+    this.#recoveries.set(partition, recovery)
+    return recovery
+  }
+
+  #startInherited(recovery: Recovery, letter: Letter, delivery: Delivery): Promise<unknown> | undefined {
+    const { crashes = 0, alone } = recovery.before
+    const ended = createDeferred<void>()
+    const watched = endingWith(delivery, () => {
+      recovery.open--
+      ended.resolve()
+    })
+    const start = (): void => this.#start(letter, watched)
+    if (crashes < suspectCrashes) return void start()
+    // The first crash came before there was a record.
+    if (alone === letter.kv.key)
+      return void watched.failed(reject(crashReason(`this ${letter.type}`, crashes + 1, true)))
+    const suspects = this.#suspects
+    suspects.starts = suspects.starts.then(() => this.#makeRoom(recovery, letter, ended.promise)).then(start)
+    return suspects.starts
+  }
+
+  async #makeRoom(recovery: Recovery, { kv }: Letter, ended: Promise<void>): Promise<void> {
+    const suspects = this.#suspects
+    const { running } = suspects
+    if (!recovery.partition.isOpen) return
+    const leftMs = Math.ceil(recovery.untilMs - this.#silo.nowMs)
+    if (running.size > 0 && leftMs > 0)
+      await settledWithin(this.#silo.world, Promise.all(running), leftMs, false)
+    const isAlone = running.size === 0
+    const unmark = (): Promise<unknown> => {
+      suspects.unmark = undefined
+      return this.#record(recovery)
+    }
+    if (isAlone) suspects.unmark = unmark
+    await (isAlone ? this.#record(recovery, kv.key) : suspects.unmark?.())
+    const left: Promise<void> = ended.then(async () => {
+      if (suspects.unmark === unmark) await unmark()
+      running.delete(left)
+    })
+    running.add(left)
+  }
+
+  #start(letter: Letter, delivery: Delivery): void {
+    if (this.#waiting.delete(letter.kv.key) && !delivery.isWithdrawn()) letter.deliver(delivery)
+    else delivery.later()
+  }
+
+  /** The record counts this host's crash in advance. */
+  #record(recovery: Recovery, alone?: string): Promise<unknown> {
+    const record: CrashRecord = { crashes: (recovery.before.crashes ?? 0) + 1, alone }
+    return this.#write(recovery, putJson(this.#keyOf(recovery.partition), record))
+  }
+
+  #write(recovery: Recovery, operation: Operation): Promise<unknown> {
+    const { world, signal } = this.#silo
+    if (signal.aborted || this.#recoveries.get(recovery.partition) !== recovery) return recovery.writes
+    const write = () => settledWithin(world, this.#writes.write({ compare: [], then: [operation] }), recordMs)
+    return (recovery.writes = recovery.writes.then(write))
+  }
+
+  #keyOf({ index }: Partition): string {
+    return this.#silo.kind.keys.crashes + index
+  }
+}
+
+function endingWith(delivery: Delivery, end: () => void): Delivery {
+  return {
+    ...delivery,
+    done() {
+      end()
+      delivery.done()
+    },
+    later() {
+      end()
+      delivery.later()
+    },
+    failed(error) {
+      end()
+      delivery.failed(error)
+    },
+  }
+}

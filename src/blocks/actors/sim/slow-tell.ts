@@ -1,0 +1,54 @@
+import { pause } from '../../../core/contracts/waiting.ts'
+import { insisted, tried, type User } from '../../../testing/recipe-simulation/user.ts'
+import { ActorService } from '../actor-service.ts'
+import type { Actors } from '../actor-types.ts'
+
+const workMs = 62_000
+
+/** A tell that takes over a minute, of a type without a `timeout`. It must end, and only a new owner may begin it again. */
+export class SlowTell {
+  readonly #tokens = new Set<number>()
+
+  /** Resolves when its result is stored. */
+  async run(user: User): Promise<void> {
+    const service = new ActorService(user)
+    const imports = service.open('imports', {
+      state: { isDone: false },
+      partitions: 1,
+      methods: {
+        load: async (self) => {
+          if (self.state.isDone) return
+          if (this.#tokens.has(self.token))
+            user.observations.violated(
+              'slow-work-runs-once',
+              'a slow tell was begun again, although it has no timeout and its host has kept the actor',
+            )
+          this.#tokens.add(self.token)
+          await pause(user.world, workMs, self.signal)
+          self.set('isDone', true)
+        },
+      },
+    })
+    await insisted(user, () => imports.tell('ada', 'load'))
+    await insisted(user, () => imports.host({ ttl: user.configuration.ttlMs }))
+    while ((await tried(user, () => imports.peek([{ id: 'ada', field: 'isDone' }])))?.[0] !== true) {
+      await replayParked(user, imports)
+      await pause(user.world, 2_000)
+    }
+    await service.close()
+  }
+}
+
+/** Faults can kill so many hosts in a row that a harmless message is taken for the cause. An operator replays it. */
+export async function replayParked(
+  user: User,
+  actors: Pick<Actors<never>, 'deadLetters' | 'replayDeadLetter'>,
+): Promise<void> {
+  for (const { id, error } of (await tried(user, async () => await actors.deadLetters({ limit: 1_000 }))) ??
+    [])
+    if (isParked(error)) await tried(user, () => actors.replayDeadLetter(id), ['not-found'])
+}
+
+export function isParked(text: string): boolean {
+  return text.includes('its process died')
+}

@@ -1,0 +1,50 @@
+// An option that one host of a type sets holds for all its processes, for as long as that host runs.
+import type { BackoffRange } from '../../core/base/backoff.ts'
+import {
+  type MergedOptions,
+  mergeStated,
+  type SaferValues,
+  type Statement,
+} from '../../core/block/stated-options.ts'
+import { durationArgument } from '../../core/contracts/duration-argument.ts'
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { wholeNumber } from '../../core/contracts/whole-number.ts'
+import { backoffRange } from '../../core/retries/retry-policy.ts'
+import type { ActorsOptions } from './actor-types.ts'
+
+/** The options that a definition has set. Durations are in milliseconds. */
+export interface StatedOptions {
+  readonly timeout?: number | undefined
+  readonly keepKeysFor?: number | undefined
+  readonly attempts?: number | undefined
+  readonly backoff?: BackoffRange | undefined
+}
+
+export const defaultBackoff = { minMs: 1_000, maxMs: 300_000 }
+
+/** While hosts disagree, nothing is stopped or repeated that one of them would not stop or repeat. */
+const safer: SaferValues<StatedOptions> = { timeout: Math.max, keepKeysFor: Math.max, attempts: Math.min }
+
+/** Throws `invalid-argument`. */
+export function statedOptions(
+  options: Pick<ActorsOptions<object, unknown, never>, keyof StatedOptions>,
+): StatedOptions {
+  const { timeout, keepKeysFor, attempts, backoff } = options
+  const timeoutMs = timeout === undefined ? undefined : durationArgument('timeout', timeout, 1)
+  if ((timeoutMs ?? 0) > 86_400_000) throw invalidArgument('timeout', timeout, 'at most 1d')
+  const range =
+    backoff === undefined || typeof backoff === 'object'
+      ? backoff
+      : { first: durationArgument('backoff', backoff, 1) }
+  return {
+    timeout: timeoutMs,
+    keepKeysFor: keepKeysFor === undefined ? undefined : durationArgument('keepKeysFor', keepKeysFor, 1),
+    attempts: attempts === undefined ? undefined : wholeNumber('attempts', attempts, 1, 1_000_000),
+    backoff: range === undefined ? undefined : backoffRange(range, defaultBackoff, 'backoff'),
+  }
+}
+
+/** `statements` are given oldest first. */
+export function mergedOptions(statements: readonly Statement<StatedOptions>[]): MergedOptions<StatedOptions> {
+  return mergeStated(statements, safer)
+}
