@@ -153,7 +153,7 @@ describe('work()', () => {
       expect(logged).toHaveLength(2)
     }))
 
-  test('a cron run that began late waits again, and one that had the whole call times out', () =>
+  test('a cron run that is cut off runs again, until it has outlasted three whole calls', () =>
     inFunction(async ({ althing }, { world }) => {
       const attempts: number[] = []
       const run = ({ attempt }: { attempt: number }) => new Promise(() => attempts.push(attempt))
@@ -165,10 +165,24 @@ describe('work()', () => {
       })
       await busy.add(null)
       await althing.work(call)
-      expect([attempts, await althing.cron.history('report')]).toEqual([[1], []])
+      expect(attempts).toEqual([1])
+      for (let calls = 0; calls < 4; calls++) await althing.work(call)
+      expect(attempts).toEqual([1, 2, 3, 4])
+      const outcomes = (await althing.cron.history('report')).map(({ outcome }) => outcome)
+      expect(outcomes).toEqual(['timed-out', 'interrupted', 'interrupted', 'interrupted'])
+    }))
+
+  test('a cron run that may run at most once is not repeated after the end of a call', () =>
+    inFunction(async ({ althing }, { world }) => {
+      let runs = 0
+      const run = () => new Promise(() => runs++)
+      await althing.cron.schedule({ name: 'report', schedule: '0 0 1 7 *', delivery: 'at-most-once', run })
+      const busy = althing.queues.open('busy')
+      busy.process(() => pause(world, 4_000).then(() => althing.cron.runNow('report')))
+      await busy.add(null)
       await althing.work(call)
-      expect(attempts).toEqual([1, 1])
-      expect(await althing.cron.history('report')).toMatchObject([{ outcome: 'timed-out' }])
+      await althing.work(call)
+      expect([runs, await althing.cron.history('report')]).toMatchObject([1, [{ outcome: 'interrupted' }]])
     }))
 
   test('calls in one process share the work until the latest deadline', () =>

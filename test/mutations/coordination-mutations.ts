@@ -322,6 +322,15 @@ export const coordinationMutations: readonly Mutation[] = [
     recipe: 'cron',
   },
   {
+    name: 'interrupted-cron-run-is-dropped',
+    file: 'blocks/cron/cron-definition.ts',
+    find: "  delivery: 'at-least-once',",
+    replace: "  delivery: 'at-most-once',",
+    source: 'a deploy during the nightly job would lose that night',
+    expected: ['interrupted-runs-repeat'],
+    recipe: 'cron',
+  },
+  {
     name: 'short-stall-called-a-stop',
     file: 'core/leases/loss-cause.ts',
     find: 'stall.lengthMs < ttlMs * 0.3',

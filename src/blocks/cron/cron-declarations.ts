@@ -1,11 +1,14 @@
+import { grouped } from '../../core/base/grouped.ts'
 import { textHash } from '../../core/base/text-hash.ts'
 import { commandLine } from '../../core/block/stuck-work.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
-import { timesOfDefinition } from './cron-definition.ts'
+import { cronDefinition, type StatedSchedule, timesOfDefinition } from './cron-definition.ts'
 import { clocksPrefix, declaredPrefix, decodeState, scheduleNameOf, schedulesPrefix } from './cron-keys.ts'
+import type { CronState } from './cron-state.ts'
 import { timesText } from './cron-times.ts'
 import type { CronDefinition } from './cron-types.ts'
 import {
+  type Declaration,
   declarationIn,
   type Definition,
   type Schedules,
@@ -19,13 +22,58 @@ export function definitionOf(name: string, definition: CronDefinition): Definiti
   return { name, times: timesText(definition), hash: textHash(JSON.stringify(definition)) }
 }
 
+/**
+ * The definition for an instance to store, given cron's keys. `id` is the instance's own. The last one to register may
+ * not have declared the schedule yet, so `state` has its options too.
+ */
+export function definitionAmong(
+  kvs: ReadonlyMap<string, KeyValue> | undefined,
+  { id, name, stated }: { readonly id: string; readonly name: string; readonly stated: StatedSchedule },
+  state?: CronState,
+): CronDefinition {
+  const others = [...(kvs?.values() ?? [])].filter(
+    ({ key }) => key.startsWith(declaredPrefix) && key !== declaredPrefix + id,
+  )
+  const declared = oldestFirst(others.map(declarationIn)).flatMap(
+    ({ definitions }) => definitions.find((each) => each.name === name)?.stated ?? [],
+  )
+  const last = state?.registered
+  const isRunning = last !== undefined && last.id !== id && kvs?.has(clocksPrefix + last.id) === true
+  return cronDefinition(stated, isRunning ? [last.stated, ...declared] : declared)
+}
+
+function oldestFirst(declarations: readonly Declaration[]): Declaration[] {
+  return [...declarations].sort((a, b) => a.sinceMs - b.sinceMs || (a.program < b.program ? -1 : 1))
+}
+
+/** Each definition as its process would store it. They then differ only where two processes state different values. */
+function withOthersOptions(declarations: readonly Declaration[]): readonly Declaration[] {
+  const byName = grouped(
+    oldestFirst(declarations).flatMap(({ definitions }) => definitions),
+    ({ name }) => name,
+  )
+  const filled = (own: Definition): Definition => {
+    const others = byName.get(own.name)?.flatMap(({ stated }) => stated ?? []) ?? []
+    return own.stated === undefined
+      ? own
+      : { ...definitionOf(own.name, cronDefinition(own.stated, others)), ownHash: own.hash }
+  }
+  const differ = new Set(
+    [...byName].filter(([, all]) => all.some(({ hash }) => hash !== all[0]?.hash)).map(([name]) => name),
+  )
+  return declarations.map((each) => ({
+    ...each,
+    definitions: each.definitions.map((own) => (differ.has(own.name) ? filled(own) : own)),
+  }))
+}
+
 /** From cron's keys. An instance with a clock but no declaration may run any schedule. */
 export function cronSchedules(kvs: ReadonlyMap<string, KeyValue>, nowMs: number): Schedules {
   const under = (prefix: string) => [...kvs.values()].filter(({ key }) => key.startsWith(prefix))
   const silent = under(clocksPrefix).filter(
     ({ key }) => !kvs.has(declaredPrefix + key.slice(clocksPrefix.length)),
   )
-  const declarations = [...under(declaredPrefix), ...silent].map(declarationIn)
+  const declarations = withOthersOptions([...under(declaredPrefix), ...silent].map(declarationIn))
   return {
     stored: under(schedulesPrefix).map(storedIn),
     declarations,

@@ -1,9 +1,11 @@
+import { maxCrashes } from '../../core/block/interrupted-work.ts'
 import { backoffRange } from '../../core/retries/retry-policy.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { keySegment, leaseTtlMs } from '../../core/block/names.ts'
+import { mergeStated } from '../../core/block/stated-options.ts'
 import { type CronTimes, cronTimes, intervalTimes } from './cron-times.ts'
 import type { CronDefinition, MissedPolicy, ScheduleOptions } from './cron-types.ts'
 import { checkOptionNames } from '../../core/contracts/call-options.ts'
@@ -16,7 +18,7 @@ export const cronDefaults = {
   startWithin: '1m',
   overlap: 'skip',
   maxRuns: 10,
-  delivery: 'at-most-once',
+  delivery: 'at-least-once',
   attempts: 3,
   ttl: '30s',
   maxHistory: 50,
@@ -26,8 +28,11 @@ const runBackoff = { minMs: 1_000, maxMs: 60_000 }
 const everyMsMin = 1_000
 const everyMsMax = 365 * 86_400_000
 
+/** The options that one instance has set, without defaults. */
+export type StatedSchedule = Partial<CronDefinition>
+
 /** Throws `invalid-argument`, naming the option. */
-export function cronDefinition(options: ScheduleOptions): CronDefinition {
+export function statedSchedule(options: ScheduleOptions): StatedSchedule {
   checkOptionNames(options, [
     'name',
     'schedule',
@@ -41,28 +46,60 @@ export function cronDefinition(options: ScheduleOptions): CronDefinition {
   ])
   keySegment('name', options.name)
   if (typeof options.run !== 'function') throw invalidArgument('run', options.run, 'a function')
-  const { timeout, attempts, backoff } = options
-  // A schedule that allows more attempts is safe to repeat, whether its run threw or was interrupted.
-  const isRetried = attempts !== undefined || backoff !== undefined
-  const delivery = options.delivery ?? (isRetried ? 'at-least-once' : cronDefaults.delivery)
-  // Instances compare the hashes of their definitions, so the order of these fields must stay.
-  const definition: CronDefinition = {
+  const stated: StatedSchedule = {
     ...timesOf(options),
-    timeZone: options.timeZone ?? cronDefaults.timeZone,
-    missed: missedPolicy(options.missed ?? cronDefaults.missed),
-    missedMax: missedLimit(options.maxMissed ?? cronDefaults.maxMissed),
-    startWithinMs: durationArgument('startWithin', options.startWithin ?? cronDefaults.startWithin),
-    overlap: oneOf('overlap', options.overlap ?? cronDefaults.overlap, ['skip', 'queue', 'allow']),
-    runsMax: wholeNumber('maxRuns', options.maxRuns ?? cronDefaults.maxRuns, 1, 100),
-    delivery: oneOf('delivery', delivery, ['at-most-once', 'at-least-once']),
-    attemptsMax: wholeNumber('attempts', attempts ?? cronDefaults.attempts, 1, 100),
-    ...(isRetried && { backoff: backoffRange(backoff ?? {}, runBackoff) }),
-    ...(timeout === undefined ? {} : { timeoutMs: durationArgument('timeout', timeout) }),
-    ttlMs: leaseTtlMs('ttl', options.ttl ?? cronDefaults.ttl),
-    historyMax: wholeNumber('maxHistory', options.maxHistory ?? cronDefaults.maxHistory, 1, 1_000),
+    timeZone: options.timeZone ?? undefined,
+    missed: ifSet(options.missed, missedPolicy),
+    missedMax: ifSet(options.maxMissed, missedLimit),
+    startWithinMs: ifSet(options.startWithin, (given) => durationArgument('startWithin', given)),
+    overlap: ifSet(options.overlap, (given) => oneOf('overlap', given, ['skip', 'queue', 'allow'])),
+    runsMax: ifSet(options.maxRuns, (given) => wholeNumber('maxRuns', given, 1, 100)),
+    delivery: ifSet(options.delivery, (given) => oneOf('delivery', given, ['at-most-once', 'at-least-once'])),
+    attemptsMax: ifSet(options.attempts, (given) => wholeNumber('attempts', given, 1, 100)),
+    backoff: ifSet(options.backoff, (given) => backoffRange(given, runBackoff)),
+    timeoutMs: options.timeout === undefined ? undefined : durationArgument('timeout', options.timeout),
+    ttlMs: ifSet(options.ttl, (given) => leaseTtlMs('ttl', given)),
+    historyMax: ifSet(options.maxHistory, (given) => wholeNumber('maxHistory', given, 1, 1_000)),
   }
-  timesOfDefinition(definition)
-  return definition
+  timesOfDefinition(cronDefinition(stated))
+  return stated
+}
+
+/** What `own` omits is taken from the statements of other instances, oldest first, and only then from the defaults. */
+export function cronDefinition(own: StatedSchedule, others: readonly StatedSchedule[] = []): CronDefinition {
+  const { schedule, everyMs } = own
+  const statements = [...others, own].map((each) => ({
+    program: '',
+    // A time zone belongs to its expression.
+    options: each.schedule === schedule ? each : { ...each, timeZone: undefined },
+  }))
+  const stated = mergeStated<StatedSchedule>(statements).options
+  const { delivery = cronDefaults.delivery, timeoutMs } = stated
+  const isRetried = stated.attemptsMax !== undefined || stated.backoff !== undefined
+  // Instances compare the hashes of their definitions, so the order of these fields must stay.
+  return {
+    ...(schedule === undefined ? { everyMs } : { schedule }),
+    timeZone: stated.timeZone ?? cronDefaults.timeZone,
+    missed: stated.missed ?? cronDefaults.missed,
+    missedMax: stated.missedMax ?? cronDefaults.maxMissed,
+    startWithinMs: stated.startWithinMs ?? durationArgument('startWithin', cronDefaults.startWithin),
+    overlap: stated.overlap ?? cronDefaults.overlap,
+    runsMax: stated.runsMax ?? cronDefaults.maxRuns,
+    delivery,
+    attemptsMax:
+      stated.attemptsMax ?? (isRetried || delivery === 'at-most-once' ? cronDefaults.attempts : maxCrashes),
+    ...(isRetried && { backoff: stated.backoff ?? runBackoff }),
+    ...(timeoutMs === undefined ? {} : { timeoutMs }),
+    ttlMs: stated.ttlMs ?? leaseTtlMs('ttl', cronDefaults.ttl),
+    historyMax: stated.historyMax ?? cronDefaults.maxHistory,
+  }
+}
+
+function ifSet<Given, Checked>(
+  given: Given | undefined,
+  check: (given: Given) => Checked,
+): Checked | undefined {
+  return given === undefined || given === null ? undefined : check(given)
 }
 
 export function missedPolicy(given: MissedPolicy): MissedPolicy {

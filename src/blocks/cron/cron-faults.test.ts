@@ -277,7 +277,7 @@ test.for([
   simulate(async (app, bed) => {
     const attempts: number[] = []
     const run = ({ attempt }: CronRun) => void attempts.push(attempt)
-    const options = { name: 'invoices', schedule: dueIn(app, 10), run }
+    const options = { name: 'invoices', schedule: dueIn(app, 10), delivery: 'at-most-once', run } as const
     const beginOutage = (): void => {
       app.world.timers.after(outageMs, bed.isolate('app'))
       if (hasPeer) bed.spawn('peer', async (own) => void (await new CronService(own).schedule(options)))

@@ -7,7 +7,8 @@ import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { KeyValue, Operation, TxnReply } from '../../core/contracts/store.ts'
 import { pause, untilFired } from '../../core/contracts/waiting.ts'
-import { timesOfDefinition } from './cron-definition.ts'
+import { definitionAmong } from './cron-declarations.ts'
+import { type StatedSchedule, timesOfDefinition } from './cron-definition.ts'
 import { decodeState, runKey, scheduleKey } from './cron-keys.ts'
 import { CronRunner, type RunnerOptions, type WriteWith } from './cron-runner.ts'
 import { CronChange, type CronState, newCronState } from './cron-state.ts'
@@ -38,7 +39,9 @@ export interface CronView {
 export interface ParticipantOptions extends RunnerOptions {
   readonly clock: AgreedClock
   readonly view: CronView
-  readonly definition: CronDefinition
+  /** Ends the keys of this instance's clock and declaration. */
+  readonly id: string
+  readonly stated: StatedSchedule
 }
 
 /** The wall clock may be stepped meanwhile: nobody sleeps longer without a look at it. */
@@ -236,7 +239,8 @@ export class CronParticipant {
 
   /** Makes the stored schedule what this instance has said. False when the view was behind. */
   async #install(seen: Seen | undefined, nowMs: number): Promise<boolean> {
-    const { store, view, name, definition } = this.#options
+    const { store, view, name, id, stated } = this.#options
+    const definition = definitionAmong(view.kvs, this.#options, seen?.state)
     if (isDeepStrictEqual(seen?.state.definition, definition)) {
       // The view may still show a schedule that has just been removed.
       const key = scheduleKey(name)
@@ -244,7 +248,10 @@ export class CronParticipant {
       if (kvs[0] === undefined || kvs[0].createRevision !== view.kvs?.get(key)?.createRevision) return false
     } else {
       const startMs = this.#options.clock.startMs()
-      const change = new CronChange(seen?.state ?? newCronState(definition, startMs))
+      const change = new CronChange({
+        ...(seen?.state ?? newCronState(definition, startMs)),
+        registered: { id, stated },
+      })
       if (seen !== undefined)
         change.redefine(definition, this.#timesOf(seen.state.definition), nowMs, startMs)
       if (!(await this.#write(change, seen?.modRevision ?? 0)).succeeded) return false

@@ -134,14 +134,15 @@ async function givenUp(
   return { outcome: 'interrupted', error: `the handler kept running after ${shortText(stop.reason)}` }
 }
 
-/** A run that was out of time is told of as such, however it ended; one that was closed and ended well has ended well. */
+/** A run that was out of time is told of as such, however it ended; one that was closed and ended well has ended well. Closing costs no attempt. */
 function judged(end: CronEnd, stop: AbortSignal): CronEnd {
   if (!stop.aborted) return end
   if (isAlthingError(stop.reason, 'timeout')) {
     const error = end.error ?? shortText(stop.reason)
     return { ...end, outcome: 'timed-out', error }
   }
-  return end.outcome === 'failed' ? { ...end, outcome: 'interrupted' } : end
+  if (end.outcome === 'succeeded') return end
+  return { ...end, outcome: 'interrupted', wish: { isUncounted: isAlthingError(stop.reason, 'closed') } }
 }
 
 function timedOut(name: string, id: string, timeoutMs: number): AlthingError {

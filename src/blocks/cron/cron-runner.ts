@@ -17,7 +17,7 @@ import { recordEnd } from './record-end.ts'
 import { returnRun } from './return-run.ts'
 import { RefusalLog, type RefusalWait, refusalIn, refusalWait } from '../../core/retries/refusal-wait.ts'
 import { errorText } from '../../core/base/error-text.ts'
-import { neverFits } from '../../core/contracts/shifts.ts'
+import { maxOverruns, neverFits } from '../../core/contracts/shifts.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import type { CronEnd } from './cron-state.ts'
@@ -142,19 +142,21 @@ export class CronRunner {
     return wait
   }
 
-  /** At the end of a shift, a run that has had a whole call has timed out. One that began late waits again. */
-  async #perform(options: Omit<PerformOptions, 'closing'>): Promise<CronEnd | 'handed-over'> {
+  /** At the end of a shift, a run is interrupted. That counts only if it has had a whole call. */
+  async #perform(options: Omit<PerformOptions, 'closing'>): Promise<CronEnd> {
     const { shifts, clock } = options.world
     if (shifts === undefined) return await perform({ ...options, closing: this.#closing.signal })
-    const [sinceMs, late, end] = [
-      clock.monotonicMs(),
-      new AbortController(),
-      createDeferred<CronEnd | 'handed-over'>(),
-    ]
+    const [sinceMs, late, end] = [clock.monotonicMs(), new AbortController(), createDeferred<CronEnd>()]
     const cut = (): void => {
-      const error = neverFits(`the run ${options.active.id} of "${options.name}"`, shifts)
-      end.resolve(shifts.hasHadWholeCall(sinceMs) ? { outcome: 'timed-out', error } : 'handed-over')
-      late.abort(refusal('closed', 'the call of work() is out of time'))
+      const { id, attempt, uncounted = 0 } = options.active
+      const reason = refusal('closed', 'the call of work() is out of time')
+      const isUncounted = !shifts.hasHadWholeCall(sinceMs)
+      end.resolve(
+        isUncounted || attempt - uncounted < maxOverruns
+          ? { outcome: 'interrupted', error: reason.message, wish: { isUncounted } }
+          : { outcome: 'timed-out', error: neverFits(`the run ${id} of "${options.name}"`, shifts) },
+      )
+      late.abort(reason)
     }
     this.#cuts.add(cut)
     return await withAnySignal([this.#closing.signal, late.signal], (closing) =>
@@ -171,10 +173,6 @@ export class CronRunner {
       failureLevel(maxAttempts, active.attempt - 1 - (active.uncounted ?? 0), backoff && wish)
     try {
       const end = await this.#perform({ world, name, active, hold, timeoutMs, run, levelOf, waitFor })
-      if (end === 'handed-over') {
-        await hold.release()
-        return void (await returnRun(store, name, active))
-      }
       if (end.outcome === 'timed-out') {
         const { outcome, error = '' } = end
         logUserError(

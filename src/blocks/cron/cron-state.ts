@@ -19,6 +19,8 @@ const catchUpRoom = 100
 /** All that the store knows of a schedule but its history: one value under one key, so that each change is one comparison. */
 export interface CronState {
   readonly definition: CronDefinition
+  /** The instance that registered it last, and the options that it has set. */
+  readonly registered?: { readonly id: string; readonly stated: Partial<CronDefinition> }
   /** Every occurrence up to here has been decided, once and for all. */
   readonly decidedUntilMs: number
   readonly paused?: CronPause
@@ -33,7 +35,7 @@ export interface CronState {
 
 /** The end of a run, as its instance tells it. */
 export type CronEnd = Pick<CronRecord, 'outcome' | 'durationMs' | 'result' | 'error' | 'cause' | 'token'> & {
-  readonly wish?: RetryWish
+  readonly wish?: RetryWish | undefined
 }
 
 /**
@@ -167,7 +169,7 @@ export class CronChange {
       for (const atMs of late.slice(tooMany)) this.#enqueue(pendingAt(atMs, 'missed', 0))
     } else if (missed === 'skip') {
       this.#recordUnrun('missed', late)
-    } else if (prompt.length === 0 && this.#state.waiting.length === 0) {
+    } else if (prompt.length === 0 && this.#state.waiting.every(({ attempt }) => attempt > 1)) {
       this.#enqueue(pendingAt(last, 'missed', late.length - 1))
     } else if (prompt.length === 0) {
       this.#recordUnrun('missed', late)
@@ -193,7 +195,9 @@ export class CronChange {
     const backoff = isLost ? { minMs: 0, maxMs: 0 } : definition.backoff
     if (backoff === undefined || (isLost && definition.delivery !== 'at-least-once')) return
     const policy = { attempts: definition.attemptsMax, backoff }
-    const { attempts, delayMs } = decideRetry(policy, attempt - 1 - uncounted, isLost ? {} : wish)
+    // A run that was given back uses no attempt, but `attempts: 1` rules out any second one.
+    const asked = isLost ? { isUncounted: wish.isUncounted && policy.attempts > 1 } : wish
+    const { attempts, delayMs } = decideRetry(policy, attempt - 1 - uncounted, asked)
     if (delayMs === undefined) return
     const { refusedSinceMs = run.refusedSinceMs } = wish
     const retry = {

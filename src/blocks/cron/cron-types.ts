@@ -24,8 +24,9 @@ export type OverlapPolicy = 'skip' | 'queue' | 'allow'
 
 /**
  * How to handle a run whose instance crashes, loses its lease or closes. For a run that throws, see `attempts`.
- * - `'at-most-once'` records it as interrupted.
- * - `'at-least-once'` runs it again on any instance, up to `attempts` (default 3) in total.
+ * - `'at-least-once'` runs it again on any instance. Closing uses no attempt. After five crashes, or `attempts`
+ *   if you set that, the run waits in the history for `replay`.
+ * - `'at-most-once'` only records it as interrupted.
  */
 export type CronDelivery = 'at-most-once' | 'at-least-once'
 
@@ -60,14 +61,11 @@ export interface ScheduleOptions {
   readonly overlap?: OverlapPolicy
   /** The maximum number of queued or concurrent runs (see `overlap`), from 1 to 100. Default 10. */
   readonly maxRuns?: number
-  /**
-   * Whether an interrupted run is repeated. Default `'at-most-once'`. Setting
-   * `attempts` or `backoff` makes it `'at-least-once'`.
-   */
+  /** Whether an interrupted run is repeated. Default `'at-least-once'`. */
   readonly delivery?: CronDelivery
   /**
    * Retries a run that throws or times out, up to this many attempts, from 1 to 100.
-   * Default: such a run is not retried, unless you set `backoff`.
+   * Default: such a run is not retried, unless you set `backoff`. With 1, an interrupted run is not repeated either.
    */
   readonly attempts?: number
   /** The delays between those attempts. Default `{ first: '1s', max: '1m' }`. */
@@ -194,7 +192,7 @@ export interface CronPending {
   readonly missed: number
   /** When the backoff of a retry ends, in Unix milliseconds. */
   readonly notBeforeMs?: number
-  /** Earlier attempts that did not count, because of `retryAfter`. */
+  /** Earlier attempts that did not count, because of `retryAfter` or because their instance closed. */
   readonly uncounted?: number
   /** When a resilience policy first refused a call of the run, in Unix milliseconds. */
   readonly refusedSinceMs?: number

@@ -110,10 +110,11 @@ describe('a holder that dies in its run', () => {
   test('at most once: the run is told of as interrupted, and the next occurrence is run by another', () =>
     withBed(async (app, bed) => {
       const calls: Call[] = []
-      const doomed = instance(bed, 'doomed', calls, mortal, () => new Promise(() => {}))
+      const changes = { ...mortal, delivery: 'at-most-once' } as const
+      const doomed = instance(bed, 'doomed', calls, changes, () => new Promise(() => {}))
       await untilCalls(app, calls, 1)
       doomed.crash()
-      instance(bed, 'heir', calls, mortal)
+      instance(bed, 'heir', calls, changes)
       await untilCalls(app, calls, 2)
       const cron = new CronService(app)
       const history = await cron.history('report')
@@ -328,7 +329,7 @@ describe('a run', () => {
       const calls: Call[] = []
       instance(bed, 'worker', calls, {}, () => Promise.reject(new Error('no paper')))
       await untilCalls(app, calls, 2)
-      expect(bed.process('worker').log.lines.find(({ level }) => level === 'warn')).toMatchObject({
+      expect(bed.process('worker').log.lines.find(({ level }) => level === 'error')).toMatchObject({
         fields: { name: 'report', run: calls[0]?.id, outcome: 'failed', error: 'no paper' },
       })
     }))

@@ -10,8 +10,8 @@ import type { Requirements } from '../../core/block/guarantees.ts'
 import { randomId, shortText } from '../../core/block/names.ts'
 import { followRange, type RangeState } from '../../core/block/range-follower.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
-import { cronDefinition } from './cron-definition.ts'
-import { cronSchedules, definitionOf } from './cron-declarations.ts'
+import { cronDefinition, statedSchedule } from './cron-definition.ts'
+import { cronSchedules, definitionAmong, definitionOf } from './cron-declarations.ts'
 import { clocksPrefix, cronRange, declaredPrefix } from './cron-keys.ts'
 import { CronOffice } from './cron-office.ts'
 import { CronParticipant, type CronView } from './cron-participant.ts'
@@ -48,6 +48,7 @@ export interface CronServiceOptions extends ServiceOptions {
  */
 export class CronService extends Service {
   readonly #instance: string
+  readonly #id: string
   readonly #clockKey: string
   readonly #clock: AgreedClock
   readonly #participants = new Set<CronParticipant>()
@@ -62,13 +63,14 @@ export class CronService extends Service {
     const { world } = this
     const id = randomId(world)
     this.#instance = shortText('instance', options.instance, 256) ?? id
+    this.#id = id
     this.#clockKey = clocksPrefix + id
     this.#clock = new AgreedClock(world.clock, this.#clockKey)
   }
 
   /**
-   * Registers this instance to run a schedule. The most recently registered options apply to all instances.
-   * They apply only while an instance that has them runs.
+   * Registers this instance to run a schedule. An option that any running instance sets applies to all.
+   * Where two set different values, the most recently registered applies.
    * It waits through store outages.
    * @throws `conflict` if this instance already registered the name, `invalid-argument`, `aborted` or
    * `closed`.
@@ -79,7 +81,7 @@ export class CronService extends Service {
    * ```
    */
   async schedule(options: ScheduleOptions): Promise<CronSchedule> {
-    const definition = cronDefinition(options)
+    const stated = statedSchedule(options)
     const { name, signal } = options
     const run = inHandlerContext(this.world, options.run)
     if (signal?.aborted === true) throw abortedError(signal)
@@ -93,6 +95,7 @@ export class CronService extends Service {
     const { shifts } = this.world
     if (shifts === undefined) detached(() => this.#start())
     const { view, read } = shifts === undefined ? { view: this.#view, read: undefined } : readView(this.store)
+    const own = { id: this.#id, name, stated }
     const participant = new CronParticipant({
       store: this.store,
       world: this.world,
@@ -100,18 +103,17 @@ export class CronService extends Service {
       clock: this.#clock,
       view,
       instance: this.#instance,
-      name,
-      definition,
+      ...own,
       isTtlGiven: options.ttl !== undefined,
       run,
     })
     this.#participants.add(participant)
     this.held.set(participant, () => participant.close())
-    const declared = definitionOf(name, definition)
+    const declared = { ...definitionOf(name, cronDefinition(stated)), stated }
     this.#declarer?.declare(declared, (hash) =>
       this.#office.redefine(
         name,
-        definition,
+        definitionAmong(this.#view.kvs, own),
         (stored) => definitionOf(name, stored).hash === hash,
         this.#clock,
       ),
@@ -222,7 +224,7 @@ export class CronService extends Service {
     const parts = { store, world, keeper, clock: this.#clock }
     const following = this.#follow()
     const beacon = beaconClock({ ...parts, key: this.#clockKey, instance: this.#instance }, signal)
-    const key = declaredPrefix + this.#clockKey.slice(clocksPrefix.length)
+    const key = declaredPrefix + this.#id
     const view = () => this.#view.kvs && cronSchedules(this.#view.kvs, world.clock.wallMs())
     this.#declarer = new Declarer({ ...parts, program: this.#instance, key, view }, signal)
     this.#following = Promise.all([following, beacon, this.#declarer.closed])

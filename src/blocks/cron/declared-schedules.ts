@@ -19,6 +19,10 @@ export interface Definition {
   readonly times: string
   /** Of the times and all other options. */
   readonly hash: number
+  /** Cron: the options that the process has set. */
+  readonly stated?: object | undefined
+  /** The declared hash, if `times` and `hash` include the options of other processes. */
+  readonly ownHash?: number
 }
 
 export interface StoredSchedule extends Definition {
@@ -135,10 +139,10 @@ export class Declarer {
     if (declarations.some(({ isPartial }) => isPartial)) return []
     const declared = byName(declarations)
     return stored.filter(({ name, times, hash }) => {
-      const [own, live = []] = [this.#own.get(name)?.definition, declared.get(name)]
-      if (!live.some((each) => each.hash === own?.hash) || live.some((each) => each.hash === hash))
-        return false
-      return own?.times === times || live.every((each) => each.times !== times)
+      const live = declared.get(name) ?? []
+      const own = live.find((each) => (each.ownHash ?? each.hash) === this.#own.get(name)?.definition.hash)
+      if (own === undefined || live.some((each) => each.hash === hash)) return false
+      return own.times === times || live.every((each) => each.times !== times)
     })
   }
 

@@ -1,7 +1,9 @@
+import { crashReason } from '../../core/block/interrupted-work.ts'
 import type { Operation, Store, TxnReply } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { changeOperations, scheduleKey } from './cron-keys.ts'
 import type { CronChange } from './cron-state.ts'
+import type { CronDefinition } from './cron-types.ts'
 
 /** Writes the change if the state is still the one of which it was made (0: there was none). */
 export async function writeChange(
@@ -24,6 +26,12 @@ export function reportDroppedRuns({ logger }: World, name: string, { records, st
       logger.log('warn', 'a cron run was interrupted and will not be repeated', {
         name,
         run: id,
-        advice: "run it with althing cron replay; delivery: 'at-least-once' repeats such runs",
+        reason: whyDropped(state.definition),
+        advice: 'run it with althing cron replay',
       })
+}
+
+function whyDropped({ delivery, backoff, attemptsMax }: CronDefinition): string {
+  if (delivery === 'at-most-once') return "the schedule has delivery: 'at-most-once'"
+  return backoff === undefined ? crashReason('this run', attemptsMax) : 'it has used up its attempts'
 }

@@ -1,3 +1,4 @@
+import { maxCrashes } from '../../../core/block/interrupted-work.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import { CronService } from '../cron.ts'
 import { decodeRecord, historyRange } from '../cron-keys.ts'
@@ -22,6 +23,8 @@ class CronWorkload extends Workload {
   readonly leavesNothingUnder = ['/althing/cron/runs/', '/althing/cron/clocks/']
   readonly #runs: ObservedRun[] = []
   readonly #given = new Set<string>()
+  /** The schedule that runs at least once then sets neither `delivery` nor `attempts`. */
+  readonly #hasDefaults = this.stage.random('defaults').chance(0.5)
   readonly counts = { begun: 0, ended: 0, missed: 0, again: 0 }
 
   take(user: User): Promise<void> {
@@ -46,7 +49,12 @@ class CronWorkload extends Workload {
   }
 
   override judge(): InvariantViolation | undefined {
-    return checkOccurrencesOnce(this.#runs, everyMs, this.#recorded())
+    return checkOccurrencesOnce(
+      this.#runs,
+      everyMs,
+      this.#recorded(),
+      this.#hasDefaults ? maxCrashes : Infinity,
+    )
   }
 
   /** What the schedules' histories have ever said of occurrences that were not run. */
@@ -67,8 +75,7 @@ class CronWorkload extends Workload {
       name: delivery,
       every: everyMs,
       ttl: configuration.ttlMs,
-      delivery,
-      attempts: 100,
+      ...(delivery === 'at-least-once' && this.#hasDefaults ? {} : { delivery, attempts: 100 }),
       maxHistory: 1_000,
       run: async (run) => {
         const observed = this.#begin(user, run)

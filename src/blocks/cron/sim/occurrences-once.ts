@@ -21,15 +21,35 @@ export function checkOccurrencesOnce(
   runs: readonly ObservedRun[],
   everyMs: number,
   /** Of the schedule that runs at least once. */
-  records: readonly Pick<CronRecord, 'outcome' | 'scheduledMs' | 'count'>[],
+  records: readonly Pick<CronRecord, 'outcome' | 'scheduledMs' | 'count' | 'attempt'>[],
+  /** An occurrence may be parked once this attempt has been interrupted. */
+  parkedAfter = Infinity,
 ): InvariantViolation | undefined {
+  const parked = records.filter(
+    ({ outcome, attempt = 0 }) => outcome === 'interrupted' && attempt >= parkedAfter,
+  )
+  const excused = new Set([...told(records, everyMs), ...parked.map(({ scheduledMs }) => scheduledMs)])
+  const repeating = runs.filter(({ schedule }) => schedule === 'at-least-once')
+  const dropped = droppedRun(repeating, excused)
+  if (dropped !== undefined)
+    return new InvariantViolation(
+      'interrupted-runs-repeat',
+      `the run ${dropped.id} was interrupted on ${dropped.by}, and later ones ran, but it was not repeated`,
+    )
   for (const schedule of new Set(runs.map((run) => run.schedule))) {
     const own = runs.filter((run) => run.schedule === schedule)
-    const problem =
-      twice(own) ?? (schedule === 'at-least-once' ? lost(own, everyMs, told(records, everyMs)) : again(own))
+    const problem = twice(own) ?? (schedule === 'at-least-once' ? lost(own, everyMs, excused) : again(own))
     if (problem !== undefined) return new InvariantViolation('occurrences-once', `${schedule}: ${problem}`)
   }
   return undefined
+}
+
+function droppedRun(runs: readonly ObservedRun[], excused: ReadonlySet<number>): ObservedRun | undefined {
+  const ended = new Set(runs.filter(({ hasEnded }) => hasEnded).map(({ scheduledMs }) => scheduledMs))
+  const lastMs = Math.max(...ended)
+  return runs.find(
+    ({ scheduledMs }) => scheduledMs < lastMs && !ended.has(scheduledMs) && !excused.has(scheduledMs),
+  )
 }
 
 function twice(runs: readonly ObservedRun[]): string | undefined {
