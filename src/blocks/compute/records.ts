@@ -27,6 +27,10 @@ export interface TaskSpec {
     readonly zones?: readonly string[]
   }
   readonly attempts: number
+  /** The submitter set no limit, so the task may outgrow `memoryMax`. */
+  readonly isMemoryUnset?: true | undefined
+  /** The submitter set none, so a lost worker uses no attempt. */
+  readonly isAttemptsUnset?: true | undefined
   readonly backoff?: BackoffRange
   readonly timeoutMs?: number
   readonly keepMs: number
@@ -67,6 +71,8 @@ export interface Retry {
   readonly pauseMs: number
   /** The failures that used up no attempt. */
   readonly uncounted?: number
+  /** How many attempts in a row have ended with the loss of their worker. */
+  readonly losses?: number | undefined
   /** When a resilience policy first refused a call of the task, in Unix milliseconds. */
   readonly refusedSinceMs?: number | undefined
   /** The workers on which the task failed most recently. */

@@ -50,7 +50,7 @@ export function serviceRecord(
   if (min < max || scale !== undefined) checkScaling(scale)
   const hashed = keepsTypes(dialect) ? 'quiet+types' : 'quiet'
   const hash = createHash('sha256')
-    .update(JSON.stringify(spec))
+    .update(JSON.stringify({ ...spec, isMemoryUnset: undefined, isAttemptsUnset: undefined }))
     .update(boundedJson('input', input, inputBytesMax, dialect === 'internal' ? dialect : hashed))
   return {
     spec,

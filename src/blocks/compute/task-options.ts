@@ -15,9 +15,9 @@ import { resourceNames, type ResourceOptions, type Resources, resourcesFrom } fr
  */
 export type Runnable = string | { readonly command: readonly string[] }
 
-/** Options for a task. By default it requires one core and 256 MiB of memory. */
+/** Options for a task. By default it reserves one core and 256 MiB of memory, and may use more. */
 export interface TaskOptions extends ResourceOptions {
-  /** The memory that the task may grow to while its worker has some to spare. Default: `memory`. */
+  /** The memory that the task may grow to while its worker has some to spare. Default: `memory` if you set it, else no limit. */
   readonly maxMemory?: ByteSize
   /** Tasks with a higher priority start first. Default: 0. */
   readonly priority?: number
@@ -30,7 +30,7 @@ export interface TaskOptions extends ResourceOptions {
    * then runs anywhere.
    */
   readonly near?: TaskSpec['near']
-  /** The maximum number of attempts, including the first. Default: 3. */
+  /** The maximum number of attempts, including the first. Default: 3, not counting up to four lost workers in a row. */
   readonly attempts?: number
   /** The delays between attempts. Default `{ first: '250ms', max: '30s' }`. */
   readonly backoff?: BackoffOption
@@ -69,6 +69,8 @@ export function taskSpec(what: Runnable, options: TaskOptions, others = ['id']):
     labels: checkedLabels(options.labels),
     near: checkedPlace(options.near),
     attempts: wholeNumber('attempts', attempts, 1, 1e6),
+    isMemoryUnset: (options.memory ?? options.maxMemory) === undefined || undefined,
+    isAttemptsUnset: options.attempts === undefined || undefined,
     backoff: options.backoff === undefined ? undefined : backoffRange(options.backoff, taskBackoff),
     timeoutMs: timeout === undefined ? undefined : durationArgument('timeout', timeout, 1),
     keepMs: durationArgument('keepFor', keepFor, 1_000),

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { resultJson } from '../../../core/contracts/values.ts'
+import { resultJson, valueDialects } from '../../../core/contracts/values.ts'
 import { textLines } from '../../../core/base/text-lines.ts'
 import { visibleJson } from '../../../core/base/visible-text.ts'
 import { checkedFormat, type FileFormat, formatOptions } from '../map-reduce/file-format.ts'
@@ -84,7 +84,9 @@ export function registerMapReduceCommand(compute: Command): void {
           }
           for await (const batch of results.batches()) {
             if (stopping.signal.aborted) throw abortedError(stopping.signal)
-            await write(batch.map((pair) => `${visibleJson(resultJson('pair', pair, 'store'))}\n`).join(''))
+            await write(
+              batch.map((pair) => `${visibleJson(resultJson('pair', pair, valueDialects.store))}\n`).join(''),
+            )
           }
         } finally {
           progress.end()

@@ -7,7 +7,7 @@
 // Texts are their count (4 bytes), the length of each (7 bits to a byte), and all of them in UTF-8. Cutting one string is several times as fast as parsing JSON.
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import { asBuffer } from '../../../core/base/bytes.ts'
-import { parseWorkingJson, workingJson } from '../../../core/contracts/values.ts'
+import { parseWorkingJson, valueJson } from '../../../core/contracts/values.ts'
 import { type Column, type Texts, textsOf } from './column.ts'
 import type { Key } from './job-definition.ts'
 
@@ -40,7 +40,7 @@ export function draftChunk(pairs: Pairs, style: ChunkStyle): { chars: number; by
   if (style.hasColumns !== true) {
     const flat: unknown[] = []
     for (const [at, key] of pairs.keys.entries()) flat.push(key, pairs.values[at])
-    const text = workingJson('a value', flat)
+    const text = valuesJson(flat)
     return { chars: text.length, bytes: () => packed(Buffer.from(text)) }
   }
   const both = [columnOf(pairs.keys), columnOf(pairs.values)]
@@ -66,7 +66,12 @@ export function readChunk(given: Uint8Array): Chunk {
 function columnOf(items: readonly unknown[]): Written {
   const joined = textsOf(items)
   // UTF-8 cannot hold half of a surrogate pair.
-  return joined === undefined || hasHalfPair(joined.text) ? { text: workingJson('a value', items) } : joined
+  return joined === undefined || hasHalfPair(joined.text) ? { text: valuesJson(items) } : joined
+}
+
+/** `combine` gets some values as they were emitted and others from a chunk, and must see no difference. */
+function valuesJson(items: readonly unknown[]): string {
+  return valueJson('a value', items, 'lossless+dates')
 }
 
 function hasHalfPair(text: string): boolean {

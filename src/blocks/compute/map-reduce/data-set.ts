@@ -1,4 +1,4 @@
-import { resultJson } from '../../../core/contracts/values.ts'
+import { resultJson, valueDialects } from '../../../core/contracts/values.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { untilAborted } from '../../../core/contracts/waiting.ts'
 import type { FileInfo, WriteFileOptions } from '../../files/file-types.ts'
@@ -80,7 +80,7 @@ export class DataSet<K extends Key = string, Value = unknown> {
 
   async *#lines(): AsyncGenerator<string> {
     for await (const batch of this.batches())
-      yield batch.map((pair) => `${resultJson('pair', pair, 'store')}\n`).join('')
+      yield batch.map((pair) => `${resultJson('pair', pair, valueDialects.store)}\n`).join('')
   }
 
   /** Frees the data on the workers. Data sets derived from it stay usable. Safe to call more than once. */

@@ -10,7 +10,7 @@ export interface MapContext<Params = unknown> {
 }
 
 /**
- * A map-reduce job, exported by the workers' module. Values are JSON, plus `NaN`, `Infinity`, `Map`, `Set` and typed arrays.
+ * A map-reduce job, exported by the workers' module. Values are JSON, plus `NaN`, `Infinity`, `Date`, `Map`, `Set`, `Buffer` and typed arrays.
  * The functions are synchronous, except `reduceStream`. They must give the same result each time, because lost parts
  * are computed again.
  */

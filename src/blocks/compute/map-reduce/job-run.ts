@@ -110,11 +110,10 @@ export class JobRun {
     const text = textFromBytes(boundedWork('params', params, paramsBytesMax))
     this.#params = { params: jsonIn(jsonBytes(params)), markedParams: text.includes('\t') ? text : undefined }
     this.#options = { ...options, input: undefined, inputs: undefined, params: undefined }
-    this.#spec = taskSpec(
-      checkedName('name', name),
-      { ...options, memory, speculate, keepFor: '1m' },
-      ownOptions,
-    )
+    this.#spec = {
+      ...taskSpec(checkedName('name', name), { ...options, memory, speculate, keepFor: '1m' }, ownOptions),
+      isMemoryUnset: (options.memory ?? options.maxMemory) === undefined || undefined,
+    }
     this.#machine = machine
     this.#shelf = new Shelf({ ...parts, machine, address, keptBytesMax: 0 })
     this.#atMs = parts.world.clock.wallMs()

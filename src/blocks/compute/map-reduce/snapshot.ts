@@ -7,7 +7,8 @@ const depthMax = 8
 export function snapshot(value: unknown, depth = 0): unknown {
   if (typeof value !== 'object' || value === null || depth === depthMax) return value
   if (Array.isArray(value)) return value.map((each) => snapshot(each, depth + 1))
-  if ('toJSON' in value) return value
+  if ('toJSON' in value)
+    return types.isDate(value) ? new Date(value) : Buffer.isBuffer(value) ? Buffer.from(value) : value
   if (Object.getPrototypeOf(value) !== Object.prototype) return copyOfCollection(value, depth)
   const copy: Record<string, unknown> = { ...value }
   for (const name in copy) if (typeof copy[name] === 'object') copy[name] = snapshot(copy[name], depth + 1)

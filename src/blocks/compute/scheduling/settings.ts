@@ -3,6 +3,7 @@ import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { checkedName } from '../../../core/block/names.ts'
+import { mergeStated } from '../../../core/block/stated-options.ts'
 
 export const policies = ['fair', 'capacity', 'fifo'] as const
 export const placements = ['spread', 'pack'] as const
@@ -38,7 +39,7 @@ export interface SchedulerOptions {
    * before it runs elsewhere. Default: `'3s'`.
    */
   readonly localityWait?: Duration
-  /** Scheduling rules by tenant name. Each entry replaces that tenant's rules. */
+  /** Scheduling rules by tenant name. Omitted rules keep their values. */
   readonly tenants?: Readonly<Record<string, TenantRules>>
 }
 
@@ -73,7 +74,11 @@ export function changedSettings(before: SchedulerSettings, options: SchedulerOpt
   if (!placements.includes(placement)) throw invalidArgument('placement', placement, "'spread' or 'pack'")
   if (typeof preempt !== 'boolean') throw invalidArgument('preempt', preempt, 'true or false')
   const changed = Object.entries(options.tenants ?? {}).map(
-    ([name, rules]) => [name, checkedRules(`tenants.${checkedName('tenant', name)}`, rules)] as const,
+    ([name, rules]) =>
+      [
+        name,
+        checkedRules(`tenants.${checkedName('tenant', name)}`, before.tenants[name] ?? {}, rules),
+      ] as const,
   )
   const tenants = { ...before.tenants, ...Object.fromEntries(changed) }
   const promised = Object.values(tenants).reduce((sum, { guaranteed = 0 }) => sum + guaranteed, 0)
@@ -88,11 +93,13 @@ export function changedSettings(before: SchedulerSettings, options: SchedulerOpt
   }
 }
 
-function checkedRules(field: string, rules: TenantRules): TenantSettings {
+function checkedRules(field: string, before: TenantSettings, rules: TenantRules): TenantSettings {
   if (typeof rules !== 'object' || rules === null)
     throw invalidArgument(field, rules, 'an object such as { weight: 2 }')
   assertKnownOptions(rules, ['weight', 'guaranteed', 'max'])
-  const { max: most, ...others } = rules
+  const { most: max, ...kept } = before
+  const statements = [{ ...kept, max }, rules].map((options) => ({ program: '', options }))
+  const { max: most, ...others } = mergeStated<TenantRules>(statements).options
   const { weight = 1, guaranteed = 0 } = others
   const check = (name: string, value: number, min: number, max: number): void => {
     if (!(typeof value === 'number' && value >= min && value <= max))

@@ -1,5 +1,7 @@
 // What follows from failed, lost and needless attempts. Pure: it looks at the pool and returns writes, so a new scheduler needs no memory of the last.
 import { decideRetry } from '../../../core/retries/retry-policy.ts'
+import { crashReason, maxCrashes } from '../../../core/block/interrupted-work.ts'
+import type { RetryWish } from '../../../core/retries/retry-errors.ts'
 import { deleteKey, putJson, writtenAt } from '../../../core/block/key-operations.ts'
 import type { QueueWrite } from '../../../core/block/shared-writes.ts'
 import { ending, keys, membersOf, removal } from '../compute-keys.ts'
@@ -71,13 +73,15 @@ function retryOrEnd(pool: Pool, task: Task, run: Run, failure: TaskFailure, now:
     failure.reason !== 'worker-lost' &&
     (task.backoff !== undefined || now.monotonicMs - run.sinceMs < stableMs)
   const isService = task.service !== undefined
+  const losses = failure === workerLost ? (task.retry?.losses ?? 0) + 1 : undefined
+  const grown = withMoreMemory(pool, task, run, failure)
   const { attempts, delayMs } = decideRetry(
     {
       attempts: isService ? Infinity : task.attempts,
       backoff: { minMs: isLoop ? Math.max(minMs, 2 * pauseMs) : 0, maxMs },
     },
     failures - uncounted,
-    isService ? {} : (run.wish ?? {}),
+    isService ? {} : grown ? { isUncounted: true } : (afterLosses(task, losses) ?? run.wish ?? {}),
     { doublings: 0 },
   )
   if (delayMs !== undefined) {
@@ -87,16 +91,36 @@ function retryOrEnd(pool: Pool, task: Task, run: Run, failure: TaskFailure, now:
       atMs,
       pauseMs: delayMs,
       uncounted: failures + 1 - attempts || undefined,
+      losses,
       refusedSinceMs: run.wish?.refusedSinceMs ?? task.retry?.refusedSinceMs,
       workers: [...workers, run.worker].slice(-workersRemembered),
     }
-    return [{ ...removing(task), then: [putJson(keys.tasks + id, { ...record, retry })] }]
+    return [{ ...removing(task), then: [putJson(keys.tasks + id, { ...record, ...grown, retry })] }]
   }
-  if (failure === workerLost) now.onLost?.(task, failure)
+  if (losses === undefined) return failing(pool, task, run, failure, atMs)
+  const last = task.isAttemptsUnset ? { ...failure, message: crashReason('this task', losses) } : failure
+  now.onLost?.(task, last)
+  return failing(pool, task, run, last, atMs)
+}
+
+function afterLosses({ isAttemptsUnset }: Task, losses: number | undefined): RetryWish | undefined {
+  if (losses === undefined || isAttemptsUnset !== true) return undefined
+  return losses < maxCrashes ? { isUncounted: true } : { reason: 'rejected' }
+}
+
+/** A task that has outgrown the default reserves twice as much, as long as its worker has that much. */
+function withMoreMemory(pool: Pool, task: Task, run: Run, { reason }: TaskFailure) {
+  if (reason !== 'out-of-memory' || task.isMemoryUnset !== true || (task.gang ?? task.service))
+    return undefined
+  const memory = Math.min(2 * task.needs.memory, pool.workers.get(run.worker)?.capacity.memory ?? 0)
+  return memory > task.needs.memory ? { needs: { ...task.needs, memory }, memoryMax: memory } : undefined
+}
+
+function failing(pool: Pool, task: Task, run: Run, failure: TaskFailure, atMs: number): QueueWrite[] {
   const withGang = {
     failure: { reason: 'gang', message: `a member of its gang failed: ${failure.message}` },
   } as const
-  return membersOf(id, task)
+  return membersOf(task.id, task)
     .flatMap((member) => pool.tasks.get(member) ?? [])
     .map((member) => {
       const how = member === task ? { failure, worker: run.worker } : withGang

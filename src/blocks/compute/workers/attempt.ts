@@ -7,6 +7,8 @@ import type { Compare, KeyValue, Operation, Store } from '../../../core/contract
 import { noteFailure, currentOperation } from '../../../core/contracts/tracing.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { type Fence, fenceCompare, staleToken } from '../../../core/block/fencing.ts'
+import { nameOfSegment } from '../../../core/block/names.ts'
+import { commandLine, nameWhenSlow, stuckAfterMs } from '../../../core/block/stuck-work.ts'
 import { insist } from '../../../core/block/insist.ts'
 import { deleteKey, putJson, readKeys, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
 import type { FileService } from '../../files/file-service.ts'
@@ -25,6 +27,7 @@ export interface AttemptParts {
   readonly shelf: Shelf
   readonly refusals: RefusalLog
   readonly commands: readonly string[]
+  readonly program: string
   readonly worker: string
   readonly host: string
   files(): FileService
@@ -45,6 +48,8 @@ export class Attempt {
   isWaiting = false
   #isService = false
   #isDraining = false
+  #hasEnded = false
+  #unname: (() => void) | undefined
 
   constructor(parts: AttemptParts, kv: KeyValue) {
     this.#parts = parts
@@ -85,7 +90,7 @@ export class Attempt {
       const isSame = writtenAt(stored.key, stored.modRevision)
       const call = {
         id,
-        task,
+        task: this.#withLimit(task),
         worker,
         host,
         token: this.fence.token,
@@ -104,6 +109,26 @@ export class Attempt {
     await this.#write([fenceCompare(this.fence)], [deleteKey(this.fence.key)])
   }
 
+  /** A step of a map-reduce job is safe to repeat with more memory, and its limit keeps its garbage small. */
+  #withLimit(task: TaskRecord): TaskRecord {
+    const mayGrow = task.isMemoryUnset === true && task.job === undefined
+    return mayGrow ? { ...task, memoryMax: this.#parts.machine.capacity.memory } : task
+  }
+
+  /** Starts the time again after which a task without a `timeout` is reported as stuck. */
+  #expectLife({ name, timeoutMs, service, job }: TaskRecord): void {
+    this.#unname?.()
+    if (this.#hasEnded || this.isWaiting || (timeoutMs ?? service ?? job) !== undefined) return
+    const id = nameOfSegment(this.#id)
+    this.#unname = nameWhenSlow(this.#parts, () => ({
+      subject: `task ${this.#id} (silent)`,
+      message: `the task '${id}' (${name}) has shown no sign of life for over ${formatDurationMs(stuckAfterMs)}`,
+      advice:
+        'if it hangs, cancel it. If it is only slow, give it a timeout, or save a checkpoint now and then',
+      command: commandLine('compute cancel', id),
+    }))
+  }
+
   /** `undefined`: it was stopped. */
   async #execute(call: TaskCall, isSame: Compare): Promise<TaskOutcome | undefined> {
     const { world, machine, shelf, commands, files } = this.#parts
@@ -118,12 +143,15 @@ export class Attempt {
         ),
       )
     const timer = timeoutMs === undefined ? undefined : expire(timeoutMs)
+    this.#expectLife(call.task)
     const services: TaskServices = {
       setWaiting: async (isWaiting) => {
         this.isWaiting = isWaiting
+        this.#expectLife(call.task)
         this.#parts.onWaiting()
       },
       save: async (value) => {
+        this.#expectLife(call.task)
         const put = { op: 'put', key: keys.saved + call.id, value } as const
         if (!(await this.#write([fenceCompare(this.fence), isSame], [put]))) throw staleToken(this.fence)
       },
@@ -133,6 +161,8 @@ export class Attempt {
     }
     const outcome = await machine.run(call, services, signal)
     timer?.cancel()
+    this.#hasEnded = true
+    this.#unname?.()
     if ('failure' in outcome) {
       noteFailure(outcome.failure, currentOperation())
       currentOperation()?.end('failed', new Error(outcome.failure.message))

@@ -1,3 +1,4 @@
+import { outlastingTtlMs } from '../../../core/block/outages.ts'
 import { drainWithin, type ShutdownBudget } from '../../../core/block/shutdown-budget.ts'
 import { untilTickMs, forUpkeep } from '../../../core/contracts/beat.ts'
 import { isPermanent } from '../../../core/contracts/background-failure.ts'
@@ -52,7 +53,10 @@ export interface ComputeWorkerOptions extends MachineOptions {
    * store.
    */
   readonly address?: string
-  /** If the worker dies, its tasks are reassigned within this time. Default: `'10s'`. */
+  /**
+   * If the worker dies, its tasks are reassigned within this time. Default: `'10s'`, or as long as it takes to outlast
+   * the `maxOutage` of `open`.
+   */
   readonly ttl?: Duration
   /** Whether this worker can be elected as the scheduler. At least one must allow it. Default: true. */
   readonly schedules?: boolean
@@ -109,7 +113,8 @@ export class ComputeWorker {
     const onError = (error: unknown): void => {
       if (isPermanent(error)) this.#joined.reject(error)
     }
-    const lasting = { ...parts, ttl: `${ttlMs}ms`, retryMs: 500, what: 'the worker', onError }
+    const ownTtlMs = outlastingTtlMs(world, ttlMs, options.ttl !== undefined)
+    const lasting = { ...parts, ttl: `${ownTtlMs}ms`, retryMs: 500, what: 'the worker', onError }
     const serving = onOwnLease(lasting, signal, (lease, ended) => this.#serve(lease, ended))
     const scheduling =
       options.schedules === false ? undefined : schedule({ ...parts, ttlMs, score: options.score }, signal)
