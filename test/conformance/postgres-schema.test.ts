@@ -193,7 +193,9 @@ describe.skipIf(postgresUnavailable() !== undefined)("PostgreSQL's schema", () =
     await query(url, `comment on function althing.keep_alive is 'Version 99 of Althing''s functions'`)
     expect(await engines.postgresMigrationSql(world, { url })).toBe('')
     await query(url, 'create function public.now_ms() returns bigint language sql as $$ select 1 $$')
-    await expect(migrated(`${url}?schema=public`)).rejects.toMatchObject({ code: 'conflict' })
+    await expect(engines.migratePostgres(world, { url, schema: 'public' })).rejects.toMatchObject({
+      code: 'conflict',
+    })
   })
 
   test('keeps the seal of a log through an upgrade, until it is lifted', async (context) => {

@@ -45,41 +45,59 @@ describe.skipIf(postgresUnavailable() !== undefined)("an application's PostgreSQ
   test.each(['sessions', 'jobs', 'migrations'])(
     'a table named %s is left alone, and the refusal names schema',
     async (table) => {
-      const url = await database(`create table ${table} as select 2 as version`)
-      await expect(addJob(`${url}?schema=public`)).rejects.toMatchObject({
+      const url = await database(`create schema shop; create table shop.${table} as select 2 as version`)
+      await expect(addJob(`${url}?schema=shop`)).rejects.toMatchObject({
         code: 'conflict',
         message: expect.stringMatching(`${table}.*\`schema\``),
       })
-      expect(await query(url, `select * from ${table}`)).toEqual([{ version: 2 }])
+      expect(await query(url, `select * from shop.${table}`)).toEqual([{ version: 2 }])
     },
   )
 
-  test("Prisma's URL keeps its meaning, and parameters without effect are named", async () => {
+  test("Prisma's URL leaves the schema public alone, and parameters without effect are named", async () => {
     const url = await database()
     const warnings = await addJob(`${url}?schema=public&connection_limit=5&sslpassword=hunter2`)
-    expect(warnings).toMatch(/schema=public.*connection_limit.*maxConnections.*sslpassword/s)
+    expect(warnings).toMatch(/connection_limit.*maxConnections.*sslpassword/s)
     expect(warnings).not.toContain('hunter2')
-    expect(await query(url, 'select from public.jobs')).toHaveLength(1)
+    expect(await query(url, 'select from althing.jobs')).toHaveLength(1)
+    expect(await query(url, "select from pg_tables where schemaname = 'public'")).toEqual([])
     expect(await addJob(`${url}?schema=own&sslmode=disable`)).toBe('')
   })
 
   test.each([
     ['public', 'warning'],
     ['shop', 'ok'],
-  ])('a pool that drops schema=%s is warned, and doctor names both stores', async (schema, severity) => {
-    const url = `${await database()}?schema=${schema}`
-    const { world, warnings } = warnedWorld()
-    const doctor = async () =>
-      (await checkServer(url, world)).filter(({ message }) => message.includes('other Althing'))
-    const pool = new pg.Pool({ connectionString: url }) as unknown as PostgresPool
+  ])(
+    'a pool follows schema=%s to its store, and is refused where there are two',
+    async (schema, severity) => {
+      const url = `${await database()}?schema=${schema}`
+      const { world } = warnedWorld()
+      const doctor = async () =>
+        (await checkServer(url, world)).filter(({ message }) => message.includes('other Althing'))
+      const pool = new pg.Pool({ connectionString: url }) as unknown as PostgresPool
+      onTestFinished(() => pool.end())
+      const visit = async (target: Parameters<typeof open>[0]) => {
+        await using althing = await open(target, { world })
+        return await althing.store.update('visits', (count) => Number(count ?? 0) + 1)
+      }
+      expect([await visit({ pool, schema }), await visit(pool), await visit(url)]).toEqual([1, 2, 3])
+      expect([await doctor(), await visit({ pool, schema: 'althing' }), await visit(url)]).toEqual([[], 1, 4])
+      await expect(visit(pool)).rejects.toMatchObject({ code: 'conflict', details: { field: 'schema' } })
+      expect(await doctor()).toMatchObject([
+        { severity, message: expect.stringMatching(`${schema} .* althing$`) },
+      ])
+    },
+  )
+
+  test("a new store is refused Prisma's schema, and a pool keeps the store that it had", async () => {
+    const url = await database('create schema shop; create table shop._prisma_migrations ()')
+    const pool = new pg.Pool({ connectionString: `${url}?schema=shop` }) as unknown as PostgresPool
     onTestFinished(() => pool.end())
-    await (await openPostgresStore(world, { pool, schema })).close()
-    expect([warnings(), await doctor()]).toEqual(['', []])
-    await (await openPostgresStore(world, { pool })).close()
-    expect(warnings()).toContain(`schema=${schema} in a connectionString has no effect`)
-    expect(await doctor()).toMatchObject([
-      { severity, message: expect.stringMatching(`${schema} .* althing$`) },
-    ])
+    for (const target of [`${url}?schema=shop`, pool]) await expect(open(target)).rejects.toThrow('Prisma')
+    await using before = await open({ pool, schema: 'althing' })
+    await before.store.put('a', 1)
+    await using after = await open(pool)
+    expect(await after.store.get('a')).toMatchObject({ value: 1 })
   })
 
   test.each(['fsync', 'full_page_writes'])(

@@ -1,5 +1,5 @@
 import { Redis } from 'ioredis'
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { open } from '../../src/blocks/althing.ts'
 import { openRedisStore } from '../../src/blocks/open-outside-stores.ts'
 import type { World } from '../../src/core/contracts/world.ts'
@@ -42,7 +42,9 @@ describe.skipIf(redisUnavailable() !== undefined)("an application's Redis", () =
     expect(await visit({ client })).toEqual([2, split])
     expect(await visit({ client, prefix })).toEqual([3, ''])
     expect(await visit({ url: `${server.url}?prefix=${prefix}` })).toEqual([4, ''])
-    expect(await visit({ url: server.url })).toEqual([1, split])
+    await expect(visit({ url: server.url })).rejects.toThrow('Add ?prefix=production:althing')
+    expect(await visit({ url: `${server.url}?prefix=althing` })).toEqual([1, ''])
+    expect(await visit({ url: server.url })).toEqual([2, split])
     expect(await visit({ client })).toEqual([5, expect.stringContaining('has several Althing stores')])
   })
 
@@ -64,8 +66,9 @@ describe.skipIf(redisUnavailable() !== undefined)("an application's Redis", () =
       const web = await openRedisStore({ ...world, timers }, { config: configOf('web:'), timeoutMs: 600_000 })
       try {
         expect(warnings()).toBe('')
+        await visit({ url: server.url, prefix: `${keyPrefix}althing` })
         expect(await visit({ config: configOf(keyPrefix) })).toEqual([
-          1,
+          2,
           expect.stringContaining("with clients of 'web:althing'"),
         ])
         await expect.poll(warnings).toContain(`with clients of '${keyPrefix}althing'`)
@@ -76,7 +79,7 @@ describe.skipIf(redisUnavailable() !== undefined)("an application's Redis", () =
       expect(await doctor(url)).toMatchObject([{ severity: 'warning', isAdvisory: true }])
       await visit({ config: configOf('web:'), prefix: 'web:althing' })
       expect(await doctor(url)).toMatchObject([{ severity: 'ok' }])
-      expect(await visit({ config: configOf(keyPrefix) })).toEqual([2, ''])
+      expect(await visit({ config: configOf(keyPrefix) })).toEqual([3, ''])
     },
   )
 
@@ -95,17 +98,43 @@ describe.skipIf(redisUnavailable() !== undefined)("an application's Redis", () =
     ])
   })
 
-  test("a client's own choice of a store or database is not dropped in silence", async () => {
-    const client = new Redis(`${server.url}?prefix=shop`)
-    try {
-      await client.select(3)
-      expect(await visit({ client: client as unknown as RedisClient })).toEqual([
-        1,
-        expect.stringMatching(/prefix=shop.*SELECT 3/s),
-      ])
-    } finally {
-      client.disconnect()
-    }
+  test("a client follows its URL's prefix, keeps a store that it had, and is refused where there are two", async () => {
+    const clientOf = (prefix: string) =>
+      new Redis(`${server.url}?prefix=${prefix}`, { lazyConnect: true }) as unknown as RedisClient
+    expect(await visit({ client: clientOf('shop') })).toEqual([1, ''])
+    expect(await visit({ url: `${server.url}?prefix=shop` })).toEqual([2, ''])
+    await visit({ url: server.url })
+    await expect(visit({ client: clientOf('shop') })).rejects.toMatchObject({ code: 'conflict' })
+    expect(await visit({ client: clientOf('other') })).toEqual([2, expect.stringContaining('stays in use')])
+  })
+
+  test('a client that has selected another database begins no store', async () => {
+    const own = new Redis(server.url)
+    onTestFinished(() => own.disconnect())
+    const client = own as unknown as RedisClient
+    await own.select(3)
+    await expect(visit({ client })).rejects.toThrow('SELECT 3')
+    await visit({ url: server.url })
+    expect(await visit({ client })).toEqual([2, expect.stringContaining('SELECT 3')])
+    await visit({ url: `${server.url}/3` })
+    await expect(visit({ client })).rejects.toThrow('SELECT 3')
+  })
+
+  test('two values of keyPrefix never share the default store by accident', async () => {
+    await visit({ url: server.url })
+    await visit({ config: configOf('production:') })
+    await expect(visit({ config: configOf('staging:') })).rejects.toThrow("keyPrefix 'production:'")
+    expect((await visit({ config: configOf('production:') }))[0]).toBe(3)
+  })
+
+  test('the databases of a server do not share the bus', async () => {
+    await using production = await open(server.url)
+    await using staging = await open(`${server.url}/1`)
+    const heard: unknown[] = []
+    await staging.bus.subscribe('orders', (message) => void heard.push(message.data, 'scope' in message))
+    await production.bus.publish('orders', 'real')
+    await staging.bus.publish('orders', 'test')
+    await expect.poll(() => heard).toEqual(['test', false])
   })
 
   test.each([undefined, 'shop'])('data stored without keyPrefix is found, with prefix %s', async (prefix) => {

@@ -1,14 +1,18 @@
 import { expect, test } from 'vitest'
-import { engineKindOf, quietWorld } from './open-engine.ts'
+import { engineKindOf, localPlaceOf, quietWorld } from './open-engine.ts'
 
 // The URLs are refused, so nothing is dialled.
-test.each(['postgres:', 'redis:'])('%s warns of TLS and a login that it will not use', async (url) => {
-  const warned: unknown[] = []
-  const logger = { log: (_level: string, _message: string, fields?: unknown) => void warned.push(fields) }
-  const world = { ...quietWorld('.'), logger }
-  for (const options of [{}, { tls: { caFile: 'ca.pem' }, password: 'secret' }])
-    await expect(engineKindOf(url).open(url, { world, ...options }, {})).rejects.toMatchObject({
-      code: 'invalid-argument',
-    })
-  expect(warned).toEqual([{ unused: 'tls, password' }])
+test.each([
+  ['postgres:', 'tls'],
+  ['postgres:?sslmode=disable', 'tls'],
+  ['redis:', 'tls'],
+  ['postgres:?sslmode=verify-full', 'url'],
+  ['rediss:', 'url'],
+])('the option tls never leaves %s unencrypted', async (url, field) => {
+  const options = { world: { ...quietWorld('.'), logger: { log() {} } }, tls: { caFile: 'ca.pem' } }
+  await expect(engineKindOf(url).open(url, options, {})).rejects.toMatchObject({ details: { field } })
+})
+
+test('a query does not name a second folder', () => {
+  expect(() => localPlaceOf('file:./data?cacheBytes=1024', {})).toThrow('without options after ?')
 })

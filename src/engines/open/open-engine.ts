@@ -1,4 +1,5 @@
 import { decorated } from '../../core/base/decorated.ts'
+import { existsSync } from 'node:fs'
 import { isAbsolute, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { applicationLogger, type ApplicationLogger } from '../../world/application-logger.ts'
@@ -10,7 +11,6 @@ import { lateModule } from '../../core/base/late-module.ts'
 import { withoutCredentials } from '../../core/base/url-text.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { type AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
-import { warnOnce } from '../../core/contracts/known-options.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { LocalStoreOptions } from '../local/local-store.ts'
@@ -93,11 +93,11 @@ const kinds: readonly EngineKind[] = [
     return await heedingSeal(await openEtcdStore(world, { endpoints, ...etcdSecurityOf(options), timeoutMs }))
   }),
   outside(['postgresql', 'postgres'], async (world, server, options, adapters) => {
-    warnOfUnusedLogin(world, options, 'postgres://USER:PASSWORD@HOST/DATABASE?sslmode=verify-full')
+    checkUnusedLogin(world, server.url, options, 'postgres://USER:PASSWORD@HOST/DATABASE?sslmode=verify-full')
     return await (await import('../postgres/open-postgres-store.ts')).connectPostgres(world, server, adapters)
   }),
   outside(['redis', 'rediss', 'valkey', 'valkeys'], async (world, server, options, adapters) => {
-    warnOfUnusedLogin(world, options, 'rediss://USER:PASSWORD@HOST:PORT')
+    checkUnusedLogin(world, server.url, options, 'rediss://USER:PASSWORD@HOST:PORT')
     return await (await import('../redis/open-redis-store.ts')).connectRedis(world, server, adapters)
   }),
   outside(['nats'], async (world, server, options, adapters) => {
@@ -201,7 +201,15 @@ async function heedingSeal(store: Store): Promise<Store> {
 }
 
 /** A caller who gives `tls` believes that the connection is encrypted. */
-function warnOfUnusedLogin({ logger }: World, options: ClientSecurity, form: string): void {
+function checkUnusedLogin({ logger }: World, url: string, options: ClientSecurity, form: string): void {
+  const asksForTls =
+    /^(rediss|valkeys):|[?&](tls=true|ssl=(true|1)|sslmode=(?!disable)|ssl(root)?cert=)/.test(url)
+  if (options.tls !== undefined && !asksForTls)
+    throw invalidArgument(
+      'tls',
+      'given',
+      `absent, because this engine reads TLS settings only from its URL: ${form}`,
+    )
   const unused = (['tls', 'user', 'password'] as const).filter((name) => options[name] !== undefined)
   if (unused.length > 0)
     logger.log(
@@ -221,12 +229,9 @@ export function localPlaceOf(
   if (url === 'memory:') return { world: world ?? withFakeableTime(quietWorld('.', { logger })) }
   if (!url.startsWith('file:')) throw invalidUrl(url)
   const folder = folderOf(url)
-  if (/\?\w+=/.test(url))
-    warnOnce(
-      'ALTHING_UNKNOWN_OPTION',
-      'file:?',
-      'a file: URL takes no options after ?; pass them to open() instead',
-    )
+  // The query would become part of the folder's name, and so begin a second store.
+  if (/\?\w+=/.test(url) && !existsSync(folder))
+    throw invalidArgument('url', url, "'file:' and a folder, without options after ?; pass those to open()")
   if (world === undefined) return { world: quietWorld(folder, { logger }), directory: 'store' }
   // A simulated disk has no place outside its data folder.
   const isOutside = world.isSimulated === true && /^(?!\.\/)|\.\./.test(folder)

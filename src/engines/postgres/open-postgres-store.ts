@@ -11,6 +11,7 @@ import { Calls } from '../polling/calls.ts'
 import { PollingStore, type RenewingStore } from '../polling/polling-store.ts'
 import { untilReady } from '../until-ready.ts'
 import { checkAlteredSchema } from './altered-schema.ts'
+import { chooseSchema } from './choose-schema.ts'
 import { outliveBrokenConnections, noConnection } from './kept-connections.ts'
 import { type PostgresClient, type PostgresPool, type Row, types } from './library.ts'
 import { migrate } from './migrate.ts'
@@ -79,18 +80,19 @@ export async function connectPostgres(
   adapters: EngineAdapters,
   migration?: ExplicitMigration,
 ): Promise<PostgresStore> {
-  const store = await pastPooler(options, (checked) => openOn(world, { ...checked, migration }, adapters))
+  const store = await pastPooler(options, async (checked) =>
+    openOn(world, await placed(world, { ...checked, migration }), adapters),
+  )
   warnOfSettings(world.logger, options)
   return store
 }
 
 async function openOn(
   world: World,
-  checked: CheckedOptions,
+  { checked, pool, release: releasePool }: Placed,
   adapters: EngineAdapters,
 ): Promise<PostgresStore> {
   const { postgresJobs, postgresLog, postgresBlobs } = adapters
-  const { pool, release: releasePool } = await poolOf(world, checked)
   const closing = sharedAbortController()
   const release = (): Promise<void> => {
     closing.abort()
@@ -293,12 +295,29 @@ async function poolOf(
   return { pool, release: () => settledWithin(world, pool.end(), endMsMax) }
 }
 
+type Placed = Awaited<ReturnType<typeof poolOf>> & { readonly checked: CheckedOptions }
+
+/** Opens the pool, and settles which schema holds the store. */
+async function placed(world: World, given: CheckedOptions): Promise<Placed> {
+  const opened = await poolOf(world, given)
+  if (given.urlSchema === undefined) return { ...opened, checked: given }
+  try {
+    const place = await untilReady(world, given.timeoutMs, postgresError, () =>
+      withClient(world, opened.pool, given, (client) => chooseSchema(client, given)),
+    )
+    return { ...opened, checked: { ...given, place } }
+  } catch (error) {
+    await opened.release()
+    throw error
+  }
+}
+
 type Work<T> = (client: PostgresClient, settings: Row, place: Place) => Promise<T>
 
 /** Works on one connection to the primary, without opening the store. */
 export function withPrimary<T>(world: World, options: PostgresStoreOptions, work: Work<T>): Promise<T> {
-  return pastPooler(options, async (checked) => {
-    const { pool, release } = await poolOf(world, checked)
+  return pastPooler(options, async (given) => {
+    const { checked, pool, release } = await placed(world, given)
     const attempt = (): Promise<T> =>
       withClient(world, pool, checked, async (client, settings, place) =>
         work(client, await withReplication(client, settings, checked), place),

@@ -23,7 +23,7 @@ export interface PostgresStoreOptions extends PollingOptions {
   readonly pool?: PostgresPool
   /**
    * The schema that holds the store's tables. Use different schemas for several stores in one database.
-   * Default: `althing`.
+   * Default: the `schema` in the URL or `connectionString`, unless that is `public`; otherwise `althing`.
    */
   readonly schema?: string
   /**
@@ -49,6 +49,8 @@ export interface ExplicitMigration {
 
 export interface CheckedOptions extends CheckedPollingOptions {
   readonly place: Place
+  /** Set if only a URL names a schema other than the default. `chooseSchema` then decides the place. */
+  readonly urlSchema?: { readonly name: string; readonly isOfPool: boolean } | undefined
   readonly source: { readonly pool: PostgresPool } | PostgresSource
   readonly mayMigrate: boolean
   /** Set if the caller is `migratePostgres`. */
@@ -88,11 +90,23 @@ export function checkOptions(options: PostgresStoreOptions, isPooled = false): C
   return {
     ...polling,
     place: placeOf(options.schema ?? url?.schema ?? defaultSchema),
+    urlSchema: urlSchemaOf(options),
     source: sourceOf(options, url?.connectionStrings, { ...polling, max: maxConnections - 1, isPooled }),
     hasBudget,
     mayMigrate: options.migrate ?? true,
     usesNames: (options.prepare ?? true) && !isPooled,
   }
+}
+
+function urlSchemaOf({ url, config, pool, schema }: PostgresStoreOptions): CheckedOptions['urlSchema'] {
+  const settings: Readonly<Record<string, unknown>> | undefined = config ?? pool?.options
+  const name = parametersOf(url ?? settings?.['connectionString']).get('schema')
+  if (schema !== undefined || name === null || name === defaultSchema) return undefined
+  return { name, isOfPool: url === undefined }
+}
+
+export function parametersOf(url: unknown): URLSearchParams {
+  return new URLSearchParams(typeof url === 'string' ? /\?([^#]*)/.exec(url)?.[1] : '')
 }
 
 function sourceOf(

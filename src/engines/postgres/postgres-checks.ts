@@ -39,8 +39,7 @@ function otherStores({ others }: Row, own: string): ServerCheck[] {
   const message = `this database has other Althing stores: clients of the schema ${own} share no jobs, locks or data with clients of ${others}`
   const stores = [own, ...others.split(', ')]
   if (!stores.includes('public') || !stores.includes(defaultSchema)) return [{ severity: 'ok', message }]
-  const advice =
-    'a pool or config ignores ?schema= in its URL. Give all processes of one application the same schema'
+  const advice = 'give all processes of one application the same schema; `althing migrate` moves a store'
   return [{ severity: 'warning', message, advice, isAdvisory: true }]
 }
 

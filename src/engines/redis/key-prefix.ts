@@ -1,4 +1,6 @@
+// A client's own settings can name a store or a database. They must lead where the same URL would, or be refused.
 import { createHash } from 'node:crypto'
+import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { untilReady } from '../until-ready.ts'
 import type { FoundServer } from './find-server.ts'
@@ -7,7 +9,7 @@ import { Link } from './link.ts'
 import type { CheckedOptions } from './options.ts'
 import { defaultName, type Place, placeOf } from './place.ts'
 import { isOutOfReach } from './other-stores.ts'
-import { redisError } from './redis-errors.ts'
+import { redisError, replyCodeOf } from './redis-errors.ts'
 
 /** `ioredis` remembers the last `SELECT` here. */
 type SelectingClient = RedisClient & { readonly condition?: { readonly select?: number | string } | null }
@@ -17,68 +19,107 @@ type Presence = 'present' | 'absent' | 'forbidden'
 const presenceScript = `if redis.acl_check_cmd and not (redis.acl_check_cmd('PUBLISH', ARGV[1], '') and redis.acl_check_cmd('HSET', KEYS[1], '', '')) then return 'forbidden' end
 return redis.call('HEXISTS', KEYS[1], 'id') == 1 and 'present' or 'absent'`
 
-/**
- * Chooses the store for a client that may have ioredis's `keyPrefix`. The prefix names a new store. If only the
- * default store exists, the client's data may be there, so it stays in use, with a warning.
- */
+/** Chooses the store. One that may hold the client's data stays in use. Rejects with `conflict` where two may. */
 export async function choosePlace(
   world: World,
   options: CheckedOptions,
-  server: FoundServer,
+  { factory }: FoundServer,
 ): Promise<Place> {
-  const { place, isNamed } = options
-  const keyPrefix = keyPrefixOf(options)
-  if (keyPrefix === '') return place
+  const { keyPrefix, urlPrefix, selected } = settingsOf(options)
+  if (keyPrefix === '' && (urlPrefix ?? selected) === undefined) return options.place
+  return await untilReady(world, options.timeoutMs, redisError, async () => {
+    const link = new Link(world, factory(), options.timeoutMs / 2)
+    try {
+      await link.connect()
+      let place = keyPrefix === '' ? options.place : await byKeyPrefix(world, link, options, keyPrefix)
+      if (urlPrefix !== undefined) place = await byUrlPrefix(world, link, place, placeOf(urlPrefix))
+      if (selected !== undefined) await checkSelected(world, link, place, selected)
+      return place
+    } finally {
+      link.abandon(new Error('the connection to Redis was closed'))
+    }
+  })
+}
+
+/** A store that the client's own URL names counts as chosen by name. */
+export function placed(options: CheckedOptions, place: Place): CheckedOptions {
+  return { ...options, place, isNamed: options.isNamed || settingsOf(options).urlPrefix === place.name }
+}
+
+/** The store that the client's `keyPrefix` names, whether or not it is used. */
+export function storeOfKeyPrefix(options: CheckedOptions): string | undefined {
+  const { keyPrefix } = settingsOf(options)
+  return keyPrefix === '' ? undefined : storeNameOf(keyPrefix)
+}
+
+/** The `keyPrefix` names a new store. If only the default store exists, the first `keyPrefix` to come shares it. */
+async function byKeyPrefix(
+  { logger }: World,
+  link: Link,
+  { place, isNamed }: CheckedOptions,
+  keyPrefix: string,
+): Promise<Place> {
   const own = placeOf(storeNameOf(keyPrefix))
   const advice = `set Althing's prefix option to '${own.name}' to keep this client's data separate, or to '${place.name}' to share it`
   const ignoring = (reason: string): Place => {
-    const message = `the Redis client's keyPrefix is ignored because ${reason}, so clients with different keyPrefix values share the same Althing data`
-    world.logger.log('warn', message, { keyPrefix, store: place.name, advice })
+    const message = `the Redis client's keyPrefix is ignored because ${reason}, so it shares Althing's data with other clients`
+    logger.log('warn', message, { keyPrefix, store: place.name, advice })
     return place
   }
   if (isNamed)
     return place.name === own.name || place.name.includes(keyPrefix.replace(/:$/, ''))
       ? place
       : ignoring("Althing's own prefix option is set")
-  const [ofOwn, ofDefault] = await presenceOf(world, options, server, [own, place])
+  const [ofOwn, ofDefault] = await Promise.all([lookUp(link, own), lookUp(link, place)])
   if (ofOwn === 'forbidden') return ignoring(`this client may not use the store '${own.name}'`)
-  if (ofOwn === 'present') return own
-  return ofDefault === 'present' ? ignoring(`the store '${place.name}' already exists`) : own
+  if (ofOwn === 'present' || ofDefault !== 'present') return own
+  const meta = place.keys[0] as string
+  await link.command('hsetnx', [meta, 'keyPrefix', keyPrefix]).catch((error: unknown) => {
+    // A full or read-only server can still be opened.
+    if (replyCodeOf(error) === undefined) throw error
+  })
+  const first = String((await link.command('hget', [meta, 'keyPrefix'])) ?? keyPrefix)
+  if (first === keyPrefix) return ignoring(`the store '${place.name}' already exists`)
+  throw split(
+    `clients with the keyPrefix '${first}' use the store '${place.name}', and this one has '${keyPrefix}'`,
+    advice,
+  )
 }
 
-/** The store that the client's `keyPrefix` names, whether or not it is used. */
-export function storeOfKeyPrefix(options: CheckedOptions): string | undefined {
-  const keyPrefix = keyPrefixOf(options)
-  return keyPrefix === '' ? undefined : storeNameOf(keyPrefix)
+async function byUrlPrefix({ logger }: World, link: Link, usual: Place, named: Place): Promise<Place> {
+  if (usual.name === named.name || (await lookUp(link, usual)) !== 'present') return named
+  const problem = `the Redis client's URL has prefix=${named.name}, but the store '${usual.name}' exists`
+  const advice = "choose one for all processes with Althing's prefix option, as in open({ client, prefix })"
+  if ((await lookUp(link, named)) === 'present') throw split(`${problem} too`, advice)
+  logger.log('warn', `${problem}, and stays in use`, { advice })
+  return usual
 }
 
-/** Warns of an `ioredis` client that seems to be in another store or database than Althing will be. */
-export function warnOfClientSettings(
-  { logger }: World,
-  { source, isNamed }: CheckedOptions,
-  place: Place,
-): void {
-  if (!('client' in source)) return
-  const { options: { prefix, db = 0 } = {}, condition } = source.client as SelectingClient
-  const warn = (setting: string, advice: string): void =>
-    logger.log(
-      'warn',
-      `${setting} has no effect on Althing, so this process shares nothing with those that open it by URL`,
-      { store: place.name, database: db, advice },
-    )
-  if (!isNamed && typeof prefix === 'string' && prefix !== place.name)
-    warn(`the store ?prefix=${prefix} in the Redis client's URL`, "set Althing's prefix option")
-  if (condition?.select !== undefined && Number(condition.select) !== Number(db))
-    warn(
-      `the database that the Redis client chose with SELECT ${condition.select}`,
-      "set the client's db option",
-    )
+/** Althing's connections use the client's `db` option. */
+async function checkSelected({ logger }: World, link: Link, place: Place, selected: number): Promise<void> {
+  const problem = `Althing cannot follow the Redis client's SELECT ${selected}`
+  const advice = "pass a client whose db option names the store's database"
+  const isInUse = (await lookUp(link, place)) === 'present'
+  await link.command('select', [String(selected)])
+  if (!isInUse || (await lookUp(link, place)) === 'present') throw split(problem, advice)
+  logger.log('warn', `${problem}, so its store stays in the database of its db option`, { advice })
 }
 
-function keyPrefixOf({ source }: CheckedOptions): string {
+function split(problem: string, advice: string): AlthingError {
+  return refusal('conflict', `${problem}; ${advice}`, { field: 'prefix' })
+}
+
+function settingsOf({ source, isNamed }: CheckedOptions) {
+  const client = 'client' in source ? (source.client as SelectingClient) : undefined
   const given = 'client' in source ? source.client.options : source.config
   const ofNodes = given?.['redisOptions'] as RedisOptions | undefined
-  return ((given?.['keyPrefix'] || ofNodes?.['keyPrefix'] || '') as string | Buffer).toString()
+  const { prefix, db = 0 } = client?.options ?? {}
+  const selected = Number(client?.condition?.select ?? db)
+  return {
+    keyPrefix: ((given?.['keyPrefix'] || ofNodes?.['keyPrefix'] || '') as string | Buffer).toString(),
+    urlPrefix: !isNamed && typeof prefix === 'string' ? prefix : undefined,
+    selected: selected === Number(db) ? undefined : selected,
+  }
 }
 
 /** Stored data depends on these names: never change them. */
@@ -86,23 +127,6 @@ function storeNameOf(keyPrefix: string): string {
   const plain = keyPrefix.replace(/[^\w.:-]/g, '').slice(0, 40)
   if (plain === keyPrefix) return keyPrefix + defaultName
   return `${plain}${defaultName}-${createHash('sha256').update(keyPrefix).digest('hex').slice(0, 12)}`
-}
-
-function presenceOf(
-  world: World,
-  { timeoutMs }: CheckedOptions,
-  { factory }: FoundServer,
-  places: readonly Place[],
-): Promise<readonly Presence[]> {
-  return untilReady(world, timeoutMs, redisError, async () => {
-    const link = new Link(world, factory(), timeoutMs / 2)
-    try {
-      await link.connect()
-      return await Promise.all(places.map((place) => lookUp(link, place)))
-    } finally {
-      link.abandon(new Error('the connection to Redis was closed'))
-    }
-  })
 }
 
 async function lookUp(link: Link, { keys, channel }: Place): Promise<Presence> {

@@ -10,9 +10,9 @@ import { PollingStore, type RenewingStore } from '../polling/polling-store.ts'
 import { renewalOf } from '../renewal.ts'
 import { untilReady } from '../until-ready.ts'
 import { findServer, type FoundServer } from './find-server.ts'
-import { choosePlace, storeOfKeyPrefix, warnOfClientSettings } from './key-prefix.ts'
+import { choosePlace, placed, storeOfKeyPrefix } from './key-prefix.ts'
 import { type CheckedOptions, checkOptions, type RedisStoreOptions } from './options.ts'
-import { SplitWatch, unregister } from './other-stores.ts'
+import { refuseSplit, SplitWatch, unregister } from './other-stores.ts'
 import { layoutVersion } from './place.ts'
 import { RedisNotices } from './redis-notices.ts'
 import { RedisCommands } from './redis-commands.ts'
@@ -42,7 +42,7 @@ export async function connectRedis(
 ): Promise<RedisStore> {
   const given = checkOptions(options)
   const server = await findServer(world, given)
-  const checked = { ...given, place: await choosePlace(world, given, server) }
+  const checked = placed(given, await choosePlace(world, given, server))
   const { place, timeoutMs, plainKeys } = checked
   const { factory, settings, clusterError } = server
   const spread = settings.mode === 'cluster' && clusterError === undefined ? clusterPartitions : 1
@@ -61,9 +61,10 @@ export async function connectRedis(
     hidesInfo: settings.hidesInfo,
   })
   try {
-    const found = await untilReady(world, timeoutMs, redisError, () =>
-      connection.found(plainKeys !== undefined),
-    )
+    const found = await untilReady(world, timeoutMs, redisError, async () => {
+      if (!checked.isNamed) await refuseSplit(await connection.link(), place.name)
+      return await connection.found(plainKeys !== undefined)
+    })
     if (found.layout !== layoutVersion) throw ofAnotherProgram(checked, found.layout)
     if (clusterError !== undefined && found.founding.partitions > 1) throw clusterError
     if (founding.isGuarded)
@@ -74,7 +75,6 @@ export async function connectRedis(
           'maxmemory-policy': settings.evictionPolicy,
         },
       )
-    warnOfClientSettings(world, given, place)
     const split = await watchForSplit(world, checked, connection)
     return storeOn({ world, checked, server, connection, adapters, split }, found)
   } catch (error) {
@@ -162,6 +162,8 @@ function storeOn(
     control: controlOf(opening, calls),
     openJobs,
     serverHosts: serverHostsOf(checked),
+    // A server's databases share their channels.
+    broadcastScope: String(database),
     ...renewal,
   })
   return store

@@ -1,5 +1,6 @@
 // Clients that set no `prefix` can land in different stores by accident, because `keyPrefix` names a store.
 // They find each other through one small hash, since scanning an application's Redis is too costly.
+import { refusal } from '../../core/contracts/errors.ts'
 import type { Logger } from '../../core/contracts/world.ts'
 import type { Link } from './link.ts'
 import { defaultName } from './place.ts'
@@ -16,6 +17,16 @@ export function splitWarning(own: string, others: readonly string[]): { message:
     message: `this Redis server has ${others.length === 1 ? 'two' : 'several'} Althing stores: clients of '${own}' share no jobs, locks or data with clients of '${others.join("', '")}'`,
     advice: `an ioredis keyPrefix selects a separate store. Set Althing's prefix option, or ?prefix= in the URL: the same in all processes of one application. '${own}' keeps this store`,
   }
+}
+
+/** A client without a `keyPrefix` must not begin the default store beside one that a `keyPrefix` chose. Rejects with `conflict`. */
+export async function refuseSplit(link: Link, store: string): Promise<void> {
+  if (store !== defaultName) return
+  const names = await registered(link).catch(orIfOutOfReach<string[]>([]))
+  const [first] = names.length > 1 ? await existing(link, names, '') : []
+  if (first === undefined || first === defaultName) return
+  const message = `an ioredis keyPrefix has selected the store '${first}' on this server, and this client would begin another. Add ?prefix=${first} to the URL to share it, or ?prefix=${defaultName} for a separate store`
+  throw refusal('conflict', message, { field: 'prefix' })
 }
 
 /** Warns a client without `prefix`, once, when the server has another store that was not chosen by name. */

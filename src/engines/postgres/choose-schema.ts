@@ -1,0 +1,41 @@
+// One URL must lead to one store, whether a process passes it to `open` or makes a pool from it.
+import { refusal } from '../../core/contracts/errors.ts'
+import { type PostgresClient, types } from './library.ts'
+import type { CheckedOptions } from './options.ts'
+import { defaultSchema, type Place, placeOf } from './place.ts'
+
+const hasTable = (schema: string, names: string): string =>
+  `(select count(*) from pg_class join pg_namespace n on n.oid = relnamespace where nspname = ${schema} and relname in (${names}))`
+const hasStore = (schema: string): string => `${hasTable(schema, "'meta', 'keys', 'leases', 'marks'")} = 4`
+
+const schemasQuery = `select ${hasStore('$1')} as "hasNamed", ${hasStore(`'${defaultSchema}'`)} as "hasDefault",
+  ${hasTable('$1', "'_prisma_migrations'")} > 0 as "isPrismas"`
+
+/**
+ * Resolves the `schema` parameter of a URL, which Prisma uses for the application's own tables. An existing store always
+ * stays in use. Rejects with `conflict` where a choice would be a guess.
+ */
+export async function chooseSchema(
+  client: PostgresClient,
+  { place, urlSchema }: CheckedOptions,
+): Promise<Place> {
+  if (urlSchema === undefined) return place
+  const { name, isOfPool } = urlSchema
+  const [found] = (await client.query({ text: schemasQuery, values: [name], types })).rows
+  const refuse = (problem: string, remedy: string): never => {
+    throw refusal('conflict', `${problem}. ${remedy}`, { field: 'schema', schema: name })
+  }
+  if (isOfPool && found?.hasNamed === true && found.hasDefault === true)
+    refuse(
+      `the connectionString has schema=${name}, and both that schema and ${defaultSchema} hold a store`,
+      'Choose one for all processes with the option schema, as in open({ pool, schema }). `althing migrate` moves a store',
+    )
+  if (found?.hasNamed === true) return placeOf(name)
+  if (name === 'public' || (isOfPool && found?.hasDefault === true)) return placeOf(defaultSchema)
+  if (found?.isPrismas === true)
+    refuse(
+      `the URL has schema=${name}, where a migration of Prisma would drop Althing's tables`,
+      'Give Althing a schema of its own, with the URL parameter or the option schema',
+    )
+  return placeOf(name)
+}
