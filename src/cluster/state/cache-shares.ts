@@ -14,6 +14,10 @@ export const cacheShares = {
   /** While they have changed less than this, the checkpoint and the flush take their time. */
   unhurriedFirst: 1 / 32,
   unhurriedLast: 1 / 6,
+  /** A store in memory moves to disk once its history is this large, however few its keys. Busy queues of small jobs stay below. */
+  historyInMemory: 2,
+  /** Writers wait for a checkpoint while this much history is in memory. */
+  historyBehind: 2.5,
   /** The history holds between one and two times this. */
   history: 3 / 8,
   /** The same, while older history is on disk. The rest will follow it anyway, and each checkpoint until then would write it again. */

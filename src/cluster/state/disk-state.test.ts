@@ -96,6 +96,27 @@ test('a folder keeps no file that `jest -u` would delete, also if it had such fi
     expect((await (await openStore(world)).range(everything)).revision).toBe(7)
   }))
 
+test('the history of a few keys leaves memory once it outgrows the cache, and stays readable', () =>
+  simulate(async (world) => {
+    const rewrite = async (store: LocalStore): Promise<number> => {
+      let maxBytes = 0
+      for (let i = 0; i < 300; i++) {
+        await store.txn({ then: [put(0)] })
+        maxBytes = Math.max(maxBytes, store.host.model.history.recordBytes)
+      }
+      await store.host.group.takeSnapshot?.()
+      await store.close()
+      return maxBytes
+    }
+    expect(await rewrite(await openStore(world, { cacheBytes: 2 ** 30 }))).toBeGreaterThan(10 * cacheBytes)
+    for (const directory of ['data', 'new']) {
+      expect(await rewrite(await openStore(world, { directory }))).toBeLessThan(3 * cacheBytes)
+      const store = await openStore(world, { directory })
+      expect((await store.range({ key: keyOf(0), revision: 3 })).kvs).toMatchObject([{ version: 2 }])
+      await store.close()
+    }
+  }))
+
 describe('a store that outgrows its cache', () => {
   test.each(Array.from({ length: effort(1, 30) }, (_, i) => i + 1))(
     'equals one in memory after a crash at any moment, seed %i',

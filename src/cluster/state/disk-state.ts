@@ -37,7 +37,7 @@ const copiedAtOnceBytesMax = 6 * 1024 * 1024
 const largeDeleteBytesMax = 1024 * 1024
 
 /**
- * Keeps the keys of a store or a shard on disk while they are too many for its cache.
+ * Keeps the keys of a store or a shard on disk while they or their history are too large for its cache.
  *
  *     apply -> recent changes -> checkpoint (the snapshot file, with these changes) -> flush -> engines
  *
@@ -130,7 +130,7 @@ export class DiskState {
 
   get isSnapshotDue(): boolean {
     if (this.#isFlushing) return false
-    if (this.isOnDisk && (this.#form.history?.().recordBytes ?? 0) > this.cacheBytes) return true
+    if (this.isOnDisk && this.#historyBytes > this.cacheBytes) return true
     return (
       this.#needsSnapshot || this.#mayLeaveDisk || this.#changedBytes > cacheShares.flush * this.cacheBytes
     )
@@ -139,10 +139,14 @@ export class DiskState {
   /** Changes come faster than they are flushed. */
   get isBehind(): boolean {
     const { changedFirst, changedLast } = cacheShares
-    return (
-      (this.#isSaving || this.#isFlushing) &&
-      this.#changedBytes > (changedFirst + this.#progress * (changedLast - changedFirst)) * this.cacheBytes
-    )
+    if (!this.#isSaving && !this.#isFlushing) return false
+    const share = changedFirst + this.#progress * (changedLast - changedFirst)
+    return this.#changedBytes > share * this.cacheBytes || this.#hasHistoryOver(cacheShares.historyBehind)
+  }
+
+  /** Keys that are rewritten, or soon deleted, leave few changes but a large history. */
+  #hasHistoryOver(share: number): boolean {
+    return (this.#form.history?.().listedBytes ?? 0) > share * this.cacheBytes
   }
 
   /** Gives the model the state in the newest snapshot file. It keeps its own until then. */
@@ -186,7 +190,10 @@ export class DiskState {
   /** To be called after changes. */
   look(): void {
     if (this.isOnDisk) return this.#settle()
-    if (!this.#mayCreate || this.#form.keys().versionBytes <= this.cacheBytes) return
+    const fits =
+      this.#form.keys().versionBytes <= this.cacheBytes &&
+      this.#historyBytes <= cacheShares.historyInMemory * this.cacheBytes
+    if (!this.#mayCreate || fits) return
     this.#mayCreate = false
     this.#steps
       .run(async () => {
@@ -272,8 +279,14 @@ export class DiskState {
       this.isOnDisk &&
       sums.isSettled &&
       versionBytes < Math.min(cacheShares.small * this.cacheBytes, copiedAtOnceBytesMax) &&
+      this.#historyBytes <= this.cacheBytes &&
       this.#form.history?.().needsDisk !== true
     )
+  }
+
+  /** Of the history that is in memory. */
+  get #historyBytes(): number {
+    return this.#form.history?.().recordBytes ?? 0
   }
 
   /** After work in the background. An emptied store must free its files even if no write follows. */
@@ -311,6 +324,7 @@ export class DiskState {
 
   #step(progress: number): Promise<void> | undefined {
     this.#advance(progress)
+    if (this.#hasHistoryOver(1)) return undefined
     const { unhurriedFirst, unhurriedLast } = cacheShares
     const share = unhurriedFirst + progress * (unhurriedLast - unhurriedFirst)
     return this.#pace.rest(this.#changedBytes, share * this.cacheBytes)

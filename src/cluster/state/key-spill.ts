@@ -10,7 +10,7 @@ import type { KeyFiles } from './key-files.ts'
 /** Makes empty files; `undefined` when the keys must stay in memory. */
 export type CreateFiles = () => Promise<KeyFiles | undefined>
 
-/** Moves the keys of a snapshot to disk as they are read, once they are too many for the cache. */
+/** Moves the keys of a snapshot to disk as they are read, once they or their history are too large for the cache. */
 export class KeySpill {
   files: KeyFiles | undefined
   readonly #reader: VersionHolder
@@ -24,11 +24,11 @@ export class KeySpill {
   }
 
   /** To be awaited after each chunk. Resolves with whether keys were written. */
-  async look(): Promise<boolean> {
-    if (
-      this.#create !== undefined &&
-      (this.#reader.peakBytes ?? this.#reader.versionBytes) > this.#cacheBytes
-    ) {
+  async look(historyBytes = 0): Promise<boolean> {
+    const isTooLarge =
+      (this.#reader.peakBytes ?? this.#reader.versionBytes) > this.#cacheBytes ||
+      historyBytes > cacheShares.historyInMemory * this.#cacheBytes
+    if (this.#create !== undefined && isTooLarge) {
       this.files = await this.#create()
       this.#create = undefined
     }

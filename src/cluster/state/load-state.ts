@@ -75,8 +75,8 @@ class SnapshotLoader {
   async add(chunk: Uint8Array): Promise<void> {
     const { reader, cacheBytes, world } = this.#options
     await run(this.#options, reader.add(chunk))
-    const hasFlushed = await this.#spill.look()
     const { history } = reader
+    const hasFlushed = await this.#spill.look(history?.recordBytes)
     const { files } = this
     if (files === undefined || !(hasFlushed || (history?.recordBytes ?? 0) > cacheBytes)) return
     const { clock, logger, onProgress } = world

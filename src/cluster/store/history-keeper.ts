@@ -8,6 +8,8 @@ export interface HistoryKeeperOptions {
   readonly model: StoreModel
   readonly bounds: Partial<HistoryBounds>
   quotaBytes(): number
+  /** Whether the history can move to disk. Default: it cannot. */
+  hasDisk?(): boolean
   isLeading(): boolean
   /** Through the log like any command, so that all replicas forget the same. */
   compact(revision: number, done: () => void): void
@@ -50,7 +52,9 @@ export class HistoryKeeper {
     this.#policy.note(revision, nowMs)
     this.#arm()
     if (this.#isCompacting) return
-    const target = this.#policy.due({ ...stats, revision, quotaBytes: this.#options.quotaBytes() }, nowMs)
+    const quotaBytes = this.#options.quotaBytes()
+    const isInMemoryOnly = this.#options.hasDisk?.() !== true
+    const target = this.#policy.due({ ...stats, revision, quotaBytes, isInMemoryOnly }, nowMs)
     if (target === undefined) return
     this.#isCompacting = true
     compact(target, () => {

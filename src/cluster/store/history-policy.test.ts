@@ -35,6 +35,17 @@ describe('history policy', () => {
     expect(policy.due(state(9, 8), 1_900)).toBe(9)
   })
 
+  test('by memory: a store without a disk gives up half of a history that outweighs its keys', () => {
+    const large = { bytes: 0.3 * gibibyte, historyBytes: 0.2 * gibibyte, isInMemoryOnly: true }
+    const due = (more: Partial<HistoryState>, bounds = {}) =>
+      new HistoryPolicy(bounds).due(state(1_000, 800, { ...large, ...more }), 0)
+    expect(due({})).toBe(600)
+    expect(due({ historyBytes: 0.18 * gibibyte })).toBeUndefined()
+    expect(due({ bytes: 0.5 * gibibyte })).toBeUndefined()
+    expect(due({ isInMemoryOnly: false })).toBeUndefined()
+    expect(due({}, { keepRevisions: 1_000 })).toBeUndefined()
+  })
+
   test('by size: a store that is nearly full gives up half of a large history, and keeps a small one', () => {
     const policy = new HistoryPolicy({ keepRevisions: 1_000_000, keepMs: 0 })
     const nearlyFull = { bytes: 0.81 * gibibyte, historyBytes: 0.2 * gibibyte }

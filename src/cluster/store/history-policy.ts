@@ -5,7 +5,7 @@ import { softShare } from './store-admission.ts'
 export interface HistoryBounds {
   /**
    * About how many past revisions to keep for historical reads and resuming watches. 0 removes this limit.
-   * Default: 25,000.
+   * Default: 25,000, or fewer where they would take over 192 MiB in a store that cannot move them to disk.
    */
   readonly keepRevisions: number
   /**
@@ -30,6 +30,8 @@ export interface HistoryState {
   readonly bytes: number
   readonly historyBytes: number
   readonly quotaBytes: number
+  /** The store cannot move its history to disk. */
+  readonly isInMemoryOnly?: boolean
 }
 
 interface Moment {
@@ -41,6 +43,8 @@ interface Moment {
 const momentsKept = 32
 /** The share of the quota that history may take once the store is nearly full. */
 const historyShareWhenNearlyFull = 0.1
+/** A store that is only in memory keeps this much history, or as much as its keys take. */
+const maxMemoryBytes = 192 * 1024 * 1024
 /** So many writes of bulk transactions count as one revision. Otherwise a busy queue would fill the quota with history. */
 const bulkWritesPerRevision = 8
 
@@ -48,16 +52,19 @@ const bulkWritesPerRevision = 8
  * When the leader compacts, and to which revision. Pure: it is told the monotonic time and the state.
  *
  * By number: when half as many more have gathered than are to be kept. By age: the revision noted that long ago. By size: a store that is nearly full gives up
- * the older half of its history, again and again. Even a full one keeps a little: the workers that empty it read at a revision.
+ * the older half of its history, again and again. Even a full one keeps a little: the workers that empty it read at a revision. So does a store whose
+ * history has outgrown its memory, unless the user has set `keepRevisions`.
  */
 export class HistoryPolicy {
   readonly #bounds: HistoryBounds
+  readonly #hasStatedLength: boolean
   #moments: Moment[] = []
   /** Bulk writes since the revision `from`. The history up to `due` has enough of them behind it. */
   #bulk = { writes: 0, from: 0, due: 0 }
 
   constructor(bounds: Partial<HistoryBounds> = {}) {
     this.#bounds = checkHistoryBounds(bounds)
+    this.#hasStatedLength = bounds.keepRevisions !== undefined
   }
 
   /** Time between two looks at the age of the history; 0: its age does not matter. */
@@ -88,7 +95,13 @@ export class HistoryPolicy {
   /** The revision to compact to now, if any. */
   due(state: HistoryState, nowMs: number): number | undefined {
     if (this.#bounds.keepRevisions === 0 && this.#bounds.keepMs === 0) return undefined
-    const revision = Math.max(this.#byNumber(state), this.#byAge(nowMs), this.#bySize(state), this.#bulk.due)
+    const revision = Math.max(
+      this.#byNumber(state),
+      this.#byAge(nowMs),
+      this.#bySize(state),
+      this.#byMemory(state),
+      this.#bulk.due,
+    )
     const compactRevision = state.revision - state.revisionsKept
     return revision > compactRevision ? revision : undefined
   }
@@ -107,6 +120,12 @@ export class HistoryPolicy {
       revision = noted
     }
     return revision
+  }
+
+  #byMemory({ revision, revisionsKept, bytes, historyBytes, isInMemoryOnly }: HistoryState): number {
+    if (isInMemoryOnly !== true || this.#hasStatedLength) return 0
+    const isTooMuch = historyBytes > Math.max(maxMemoryBytes, bytes - historyBytes)
+    return isTooMuch ? revision - (revisionsKept >> 1) : 0
   }
 
   #bySize({ revision, revisionsKept, bytes, historyBytes, quotaBytes }: HistoryState): number {

@@ -156,6 +156,7 @@ export class StoreHost implements GroupCopy {
       expire: (leases, done) => this.#run({ type: 'expireLeases', leases }, done),
     })
     this.#history = new HistoryKeeper({
+      hasDisk: () => disk?.hasEngine === true,
       world,
       model,
       isLeading,

@@ -100,9 +100,14 @@ export class History {
     return this.#storedBytes + this.recordBytes
   }
 
+  /** The size of the in-memory records without their bulk deletions, whose versions may be on disk. */
+  get listedBytes(): number {
+    return this.#bytesTotal - this.#droppedBytes
+  }
+
   /** The size of the in-memory records in bytes. */
   get recordBytes(): number {
-    let bytes = this.#bytesTotal - this.#droppedBytes
+    let bytes = this.listedBytes
     for (const { removals = [] } of this.#large)
       for (const removal of removals) bytes += removal.bytes + removal.size * eventBytes(undefined)
     return bytes
