@@ -1,5 +1,6 @@
 // JSON that keeps all digits of a `bigint`, and notices what `JSON.stringify` would lose.
 import { isDate, isError } from './any-realm.ts'
+import { hiddenStateOf } from './hidden-state.ts'
 import { markedCollection, markedNumber, markOfCollection, markOfItems, markOfNumber } from './marked-json.ts'
 
 /**
@@ -270,6 +271,9 @@ class JsonWriter {
       const examples = this.#keepsTypes ? '' : 'Object.fromEntries(map), [...set] or '
       const allowed = `plain JSON data, such as ${examples}error.message`
       this.#report(isLost ? 'lost' : 'converted', value, withArticle(tag), allowed)
+    } else if (hiddenStateOf(value) !== 'none') {
+      const shown = `an instance of ${value.constructor.name || 'a class'} with private fields`
+      this.#report('lost', value, shown, 'plain JSON data, or have a toJSON() that returns them')
     }
     return `{${text}}`
   }

@@ -9,6 +9,7 @@ import {
   type BaseDialect,
   keepsTypes,
 } from '../base/exact-json.ts'
+import { hiddenStateOf } from '../base/hidden-state.ts'
 import { AlthingError, invalidArgument, isAlthingError } from './errors.ts'
 import { warnOnce } from './known-options.ts'
 
@@ -79,12 +80,13 @@ function isKeptBigint({ kind }: Misfit, dialect: JsonDialect): boolean {
 /**
  * For what a handler returns. Handlers often return an object by accident, so only lost entries and numbers get a warning.
  * A small `bigint`, such as an ORM's row count, is kept: a refusal would fail work that is already done.
- * With `+types`, every loss is refused, except the `Response` of a handler that ends with a `fetch`.
+ * With `+types`, every loss is refused, except the `Response` of a handler that ends with a `fetch`, and
+ * the private fields of an object whose data is public, such as the reference to its client in an SDK's reply.
  */
 export function resultJson(field: string, value: unknown, dialect: ValueDialect = 'internal'): string {
   return checkedJson(field, value, dialect, (misfit) => {
     const { kind, part } = misfit
-    if (kind === 'lost' && refusesLoss(dialect)) return isResponse(part)
+    if (kind === 'lost' && refusesLoss(dialect)) return isResponse(part) || hiddenStateOf(part) === 'aside'
     const hasContent = part instanceof Map || part instanceof Set ? part.size > 0 : typeof part === 'number'
     if (kind === 'lost' && hasContent) warnOfLoss(field, misfit)
     return kind !== 'unwritable'
