@@ -1,7 +1,7 @@
 // Althing in a database that an application owns and migrates.
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { postgres, type WorkflowContext, type SqlTransaction } from '../../src/blocks/transactions/index.ts'
 import { opened } from '../../src/blocks/transactions/sql/sql-cases.test-support.ts'
 import { createDeferred } from '../../src/core/base/deferred.ts'
@@ -62,18 +62,36 @@ describe.skipIf(isAbsent)('our tables', () => {
 
   test('a relay passes no settings of its own to a queue', async () => {
     const { pool, althing, transactions, commit } = await scene()
-    using warn = vi.spyOn(process, 'emitWarning').mockImplementation(nothing)
-    for (const name of ['relayed', 'later']) {
-      althing.queues.open(name).process(nothing)
-      await (await althing.queues.open(name).add(1)).result()
-    }
     const outbox = await transactions.outbox('shop', postgres(pool))
     await commit((each) => outbox.add(each, { topic: 'relayed', data: 1 }))
     outbox.relay()
-    await expect.poll(async () => (await pool.query('table althing.althing_outbox')).rowCount).toBe(0)
-    await althing.queues.open('later', { attempts: 1 }).add(1)
-    await expect.poll(() => warn.mock.calls.join()).toContain('queue later')
-    expect(warn.mock.calls.join()).not.toContain('queue relayed')
+    const job = await althing.queues.open('relayed').receive()
+    expect(job?.header).not.toHaveProperty('statedBy')
+    await job?.ack()
+  })
+
+  test('a job that takes the id of a dead letter in a transaction keeps the letter', async () => {
+    const { althing, commit } = await scene()
+    const queue = althing.queues.open('bills')
+    await queue.add('old', { id: 'bill 7', key: 'ada' })
+    await (await queue.receive())?.reject('bad')
+    await queue.close()
+    const jobs = [
+      { data: 'new', id: 'bill 7' },
+      { data: 'other', id: 'other' },
+    ]
+    expect(await commit((transaction) => queue.addMany(jobs, { transaction }))).toMatchObject([
+      { isNew: true },
+      { isNew: true },
+    ])
+    const [letter] = await queue.deadLetters()
+    expect(await althing.queues.overview.job('bills', letter?.id ?? '')).toMatchObject({
+      data: 'old',
+      key: 'ada',
+      header: { formerId: 'bill%207' },
+      failure: { message: 'bad' },
+    })
+    expect((await althing.queues.overview.job('bills', 'bill 7')).data).toBe('new')
   })
 
   test("with a schema, rows survive a reset, and a tenant's own table stays apart", async () => {

@@ -9,14 +9,6 @@ import { removeScratchFolders, scratchFolder } from '../processes/support/scratc
 type Use = (althing: Althing) => unknown
 
 const date = new Date(0)
-const settings = {
-  attempts: 1,
-  backoff: { first: 5 },
-  concurrency: 2,
-  rate: { max: 1, per: 5 },
-  perKey: { concurrency: 1 },
-  results: { max: 1 },
-}
 
 afterAll(removeScratchFolders)
 
@@ -30,24 +22,7 @@ async function warningsOf(use: Use, isFaked = true): Promise<string> {
   return emit.mock.calls.map(([text]) => String(text)).join('\n')
 }
 
-async function produce({ queues }: Althing, name: string, ofProducer: object, ofWorker: object) {
-  queues.open(name, ofWorker).process(() => {})
-  await (await queues.open(name, ofProducer).add(1)).result()
-}
-
-async function produceFirst({ queues }: Althing, name: string, ofWorker: object) {
-  await queues.open(name, { attempts: 1 }).add(1)
-  await vi.advanceTimersByTimeAsync(2_000)
-  queues.open(name, ofWorker).process(() => {})
-  await vi.advanceTimersByTimeAsync(30_000)
-}
-
 test.each<[string, Use]>([
-  ...Object.entries(settings).map(([name, value]): [string, Use] => [
-    name,
-    (althing) => produce(althing, name, { [name]: value }, {}),
-  ]),
-  ['attempts', (althing) => produceFirst(althing, 'alone', {})],
   ['at', ({ queues }) => queues.open('q').add(1, { delay: 1, at: date })],
   ['afterAny', ({ queues }) => queues.open('q').add(1, { afterAny: true })],
   ['timeZone', ({ queues }) => queues.open('q').repeat('r', 1, { every: '1h', timeZone: 'UTC' })],
@@ -69,15 +44,6 @@ test("a cluster's options warn on another engine", async () => {
 })
 
 test.each<[string, Use]>([
-  [
-    'a definition that producer and worker share',
-    (althing) => produce(althing, 'shared', settings, settings),
-  ],
-  ['a worker that starts later', (althing) => produceFirst(althing, 'later', { attempts: 1 })],
-  [
-    'a default that only the producer spells out',
-    (althing) => produce(althing, 'spelt', { attempts: 10 }, {}),
-  ],
   ['a date', ({ queues }) => queues.open('q').add({ kept: date })],
   [
     'a date that a schema restores',

@@ -13,8 +13,12 @@ export function relayed<Options extends JobOptions>(options: Options): Options {
   return { ...options, [isRelayed]: true }
 }
 
+export function isFromUser(options: JobOptions): boolean {
+  return !(isRelayed in options) && !(ownedBy in options)
+}
+
 export function replacesCancelled(options: JobOptions): boolean {
-  return options.id !== undefined && !(isRelayed in options) && !(ownedBy in options)
+  return options.id !== undefined && isFromUser(options)
 }
 
 /** Removes the cancelled jobs among these. Returns the ids that may be free now. */

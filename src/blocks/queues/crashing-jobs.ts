@@ -1,5 +1,6 @@
 // A crash takes many jobs with it, and only one is to blame. So a job that has been through two runs alone, and only
 // a crash that it had to itself makes it a dead letter (docs/decisions/0193-stuck-work-is-named.md).
+import { crashReason, suspectCrashes } from '../../core/block/interrupted-work.ts'
 import { nameOfSegment } from '../../core/block/names.ts'
 import { commandLine, logStuck, stuckAfterMs } from '../../core/block/stuck-work.ts'
 import type { StoredJob } from '../../core/contracts/job-store.ts'
@@ -9,7 +10,6 @@ import { type Claim, type Decide, unchanged, unclaimed } from './claims/claim.ts
 import type { ClaimLoop } from './claims/claim-loop.ts'
 import { headerIn, type JobFailure, type JobNote, noteOf, noteText } from './job-record.ts'
 
-const suspectCrashes = 2
 const lookMs = 100
 const otherQueueMs = 5_000
 
@@ -30,8 +30,8 @@ export function afterCrash(job: StoredJob): StoredJob {
 
 /** For the result of {@link afterCrash}: why the job must not run again, if it was alone. */
 export function crashVerdict(job: StoredJob): JobFailure | undefined {
-  const { aloneIn, crashes } = noteOf(job)
-  const message = `its process died ${crashes} times, the last time while this job ran alone`
+  const { aloneIn, crashes = 0 } = noteOf(job)
+  const message = crashReason('this job', crashes, true)
   return aloneIn === job.delivery ? { reason: 'worker-lost', message, worker: job.worker } : undefined
 }
 

@@ -139,10 +139,10 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
     this.#claim = claim
     this.#waitOf = waitOf
     this.#settings = settings
-    this.id = id.includes('%') ? nameOfSegment(id) : id
     this.data = valueIn(dataTextIn(body)) as Payload
     this.attempt = attemptsOf(claim.job)
     this.header = headerIn(body)
+    this.id = nameOfSegment(this.header.formerId ?? id)
     this.fence = fence
   }
 
@@ -153,6 +153,11 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
   /** For blocks that end a delivery themselves. */
   static claimOf(delivery: ActiveDelivery<string>): Claim {
     return delivery.#claim
+  }
+
+  /** Whether this worker may still begin the job. */
+  static isHeld(delivery: Delivery): boolean {
+    return (delivery as ActiveDelivery<unknown>).#claim.isHeld
   }
 
   get key(): string | undefined {
@@ -194,7 +199,11 @@ export class ActiveDelivery<Payload> implements ActiveJob<Payload> {
   }
 
   readonly update: Delivery<Payload>['update'] = async (data) => {
-    const body = jobBody(this.header, dataText(checkLoss('data', data), 'data', valueDialects.internal))
+    // The handler gives what its schema returns, which must not be converted again.
+    const body = jobBody(
+      { ...this.header, isInput: undefined },
+      dataText(checkLoss('data', data), 'data', valueDialects.internal),
+    )
     assertFits('data', Buffer.byteLength(body), limitsOf(this.#link.store.capabilities))
     // On PostgreSQL, a changed job needs a note to complete in an older snapshot: see `noted-deliveries.ts`.
     await this.#claim.change((job) => ({ change: { ...unchanged(job), body, note: job.note || '{}' } }))

@@ -14,6 +14,7 @@ import type {
   Store,
 } from '../../core/contracts/store.ts'
 import { inChunks } from '../../core/messages/in-chunks.ts'
+import { replacing } from './dead-letter-copy.ts'
 import { isLeftToWorker } from './left-to-worker.ts'
 import { type Addition, additionOf } from './job-addition.ts'
 import { hasEnded, isReplaceable } from './job-end.ts'
@@ -133,7 +134,7 @@ async function moveAll(link: QueueLink, kvs: readonly KeyValue[], call: CallOpti
       call,
     )) {
       const entry = { id: lastSegment(kv.key), kv, header: headerOf<JobHeader>(kv.value) }
-      if (!(await move(link, [entry], watchedFrom, call)))
+      if (!(await move(link, [entry], watchedFrom, call, true)))
         await link.store.txn(
           { compare: [writtenAt(kv.key, kv.modRevision)], then: [deleteKey(kv.key)] },
           call,
@@ -153,10 +154,11 @@ async function move(
   entries: readonly Entry[],
   watchedFrom: number,
   { signal, timeoutMs }: CallOptions,
+  mayReplace = false,
 ): Promise<boolean> {
   const { keys, queue, world } = link
   const then = entries.map(({ kv }) => deleteKey(kv.key))
-  const jobs = entries.map(({ id, kv, header }) => {
+  const added = entries.map(({ id, kv, header }) => {
     const addition = additionOf(
       keys,
       id,
@@ -167,8 +169,11 @@ async function move(
     )
     then.push(...addition.then)
     if (header.uniqueUntilMs !== undefined) then.push(deleteKey(keys.of('reuse', id)))
-    return { ...addition.job, replacesEnded: true }
+    return addition.job
   })
+  const jobs = mayReplace
+    ? (await Promise.all(added.map((job) => replacing(link, job, { signal, timeoutMs })))).flat()
+    : added
   const compare = entries.map(({ kv }) => writtenAt(kv.key, kv.modRevision))
   const outcome = await link.run(
     { commands: [{ queue, type: 'add', jobs }], txn: { compare, then } },

@@ -14,7 +14,7 @@ import type { Timer, World } from '../../core/contracts/world.ts'
 import { unlessFailedResponse } from '../../core/retries/judge-failure.ts'
 import { retryAfter } from '../../core/retries/retry-errors.ts'
 import { asAttempt } from '../../core/retries/work-attempt.ts'
-import type { ActiveDelivery, ActiveJob } from './delivery.ts'
+import { ActiveDelivery, type ActiveJob } from './delivery.ts'
 
 /** Options for `queue.processBatch`. */
 export interface JobBatchOptions {
@@ -156,6 +156,8 @@ export class JobBatches<Payload> {
     // A paused worker finishes the jobs that it holds.
     while (this.#running.size < Math.max(1, this.#concurrency)) {
       if (gathered.length < (this.#isDue || this.#isDraining ? 1 : this.#size)) break
+      // Its signal is about to fire, which brings us back here.
+      if (gathered.some(({ job }) => !ActiveDelivery.isHeld(job))) break
       const members = gathered.splice(0, this.#size)
       void detached(() => this.#run(members))
     }

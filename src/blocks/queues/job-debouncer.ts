@@ -12,7 +12,7 @@ import { sendOptionNames } from '../../core/messages/message.ts'
 import type { Addition } from './job-addition.ts'
 import { fateOf, type IdOwner } from './job-duplicates.ts'
 import type { JobOptions } from './job-options.ts'
-import { dataTextIn, headerIn, jobBody } from './job-record.ts'
+import { dataTextIn, headerIn, jobBody, noteOf, noteText } from './job-record.ts'
 import type { QueueLink } from './queue-link.ts'
 
 /** Options for `queue.debounce`. Those of the last call apply to the job. Each `key` has its own ids. */
@@ -96,37 +96,79 @@ async function store(link: QueueLink, key: string, request: Request): Promise<Ad
     const [kv] = (await link.store.range({ key }, { signal, timeoutMs })).kvs
     const owner = kv && recordIn<IdOwner>(kv)
     const earlier = owner && (await link.get(owner.job, { signal, timeoutMs }))
-    // A job that its handler has postponed has a note, but no attempt.
-    const isReplaced = fateOf({ isLossless: true }, owner, earlier) === 'replace' && earlier?.note === ''
+    // A job that its handler has postponed has a failure, but no attempt.
+    const isReplaced =
+      fateOf({ isLossless: true }, owner, earlier) === 'replace' &&
+      noteOf(earlier as StoredJob).failure === undefined
     const replaced = isReplaced ? earlier : undefined
     if (replaced === undefined) await request.makeRoom()
-    const fields = fieldsOf(request, replaced, world.clock.wallMs())
+    const fields = fieldsOf(
+      request,
+      replaced,
+      replaced ? headerIn(replaced.body).after : mayRunAgain(earlier),
+      world.clock.wallMs(),
+    )
     const { id } = replaced ?? request.job
+    const linking = fields.state === 'blocked' ? [putJson(link.keys.of('after/due/new', id), true)] : []
     const step: JobStep = replaced
       ? link.stepOf([{ change: { ...fields, id, ifVersion: replaced.version, ifState: [replaced.state] } }])
       : {
           commands: [{ queue, type: 'add', jobs: [{ ...request.job, ...fields }] }],
-          txn: { compare: [writtenAt(key, kv?.modRevision ?? 0)], then: [putJson(key, { job: id })] },
+          txn: {
+            compare: [writtenAt(key, kv?.modRevision ?? 0)],
+            then: [putJson(key, { job: id }), ...linking],
+          },
         }
     if ((await link.run(step, request.call)).refused === undefined) return { id, isNew: !replaced }
     await pause(world, backoffMs(world.random, raceBackoff, tries), signal, true)
   }
 }
 
+/** The new job waits for such a job, so that older data are never written after it. */
+function mayRunAgain(job: StoredJob | undefined): string[] | undefined {
+  return job === undefined || job.state === 'completed' || job.state === 'cancelled' ? undefined : [job.id]
+}
+
+/** Marks the dead letter that a starting job follows. A replay of all letters would bring its older data back. */
+export async function markSuperseded(link: QueueLink, [id = '']: readonly string[]): Promise<void> {
+  const job = await link.get(id)
+  if (job?.state !== 'dead') return
+  await link.batcher.change({
+    id,
+    ifVersion: job.version,
+    note: noteText({ ...noteOf(job), isSuperseded: true }),
+  })
+}
+
 /** A job that was due has had its quiet time, so it keeps its place in a backlog. */
 function fieldsOf(
   { id, job, delayMs: quietMs, maxDelayMs }: Request,
   replaced: StoredJob | undefined,
+  after: readonly string[] | undefined,
   nowMs: number,
-): Pick<JobChange, 'delayMs'> & { body: string; priority: number; state?: 'waiting' | 'delayed' } {
+): Pick<JobChange, 'delayMs'> & {
+  body: string
+  priority: number
+  state?: 'waiting' | 'delayed' | 'blocked'
+} {
   const before = replaced && headerIn(replaced.body)
   const sinceMs = before?.debounce?.sinceMs ?? nowMs
   const delayMs = Math.max(0, Math.min(quietMs, sinceMs + maxDelayMs - nowMs))
   const isDue = replaced?.state === 'waiting'
   const notBeforeMs = isDue ? before?.notBeforeMs : nowMs + delayMs
-  const header = { ...headerIn(job.body), notBeforeMs, delayMs, debounce: { id, sinceMs } }
+  const header = {
+    ...headerIn(job.body),
+    notBeforeMs,
+    delayMs,
+    debounce: { id, sinceMs },
+    after,
+    afterAny: after && true,
+  }
   const fields = { body: jobBody(header, dataTextIn(job.body)), priority: job.priority ?? 0 }
-  if (isDue) return fields
+  // A blocked job gets its time from the header.
+  if (isDue || replaced?.state === 'blocked') return fields
+  if (replaced === undefined && after !== undefined)
+    return { ...fields, state: 'blocked', delayMs: undefined }
   return delayMs > 0
     ? { ...fields, state: 'delayed', delayMs: Math.ceil(delayMs) }
     : { ...fields, state: 'waiting' }

@@ -29,7 +29,7 @@ const pageMax = 32
 const missesMax = 3
 const sweepMax = 100
 
-/** Unblocks or fails each job with `after`, once. A dependency that the queue does not know counts as completed. */
+/** Unblocks or fails each job with `after`, once. A dependency without a record counts as completed: see `known-dependencies.ts`. */
 export class JobDependencies {
   readonly #link: QueueLink
   readonly #wallAheadMs: number
@@ -94,7 +94,8 @@ export class JobDependencies {
     const compare = [writtenAt(task.key, task.modRevision)]
     if (job?.state !== 'blocked')
       return (await link.store.txn({ compare, then: [deleteKey(task.key)] })).succeeded
-    const after = [...new Set(headerIn(job.body).after)]
+    const { after: named, unseenAfter = [] } = headerIn(job.body)
+    const after = [...new Set(named)]
     const { name, linked, open } = noteOf(job).wait ?? { name: randomId(world), linked: 0, open: 0 }
     const parents = await link.jobs.get(link.queue, after.slice(linked, linked + link.stepJobsMax))
     const awaited = parents.filter(
@@ -116,7 +117,10 @@ export class JobDependencies {
         })
       }
     }
-    const update = withWrites(this.#movedOn(job, wait, parents.some(hasFailed)), compare, then)
+    const hasOneFailed = parents.some((parent, i) =>
+      parent ? hasFailed(parent) : unseenAfter.includes(after[linked + i] as string),
+    )
+    const update = withWrites(this.#movedOn(job, wait, hasOneFailed), compare, then)
     return (await link.run(link.stepOf([update, ...marks]))).refused === undefined
   }
 

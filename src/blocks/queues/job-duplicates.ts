@@ -44,14 +44,14 @@ export function fateOf(
 }
 
 /** Deletes the keys of ids that are free, and whose jobs have ended. Returns whether any key remains. */
-export async function sweepOwners(link: QueueLink, range: KeySpan): Promise<boolean> {
+export async function sweepOwners(link: QueueLink, range: KeySpan, sparesDead = false): Promise<boolean> {
   const nowMs = link.world.clock.wallMs()
   const page: KeyValue[] = []
   let left = 0
   const sweep = async (kvs: readonly KeyValue[]): Promise<void> => {
     const ids = kvs.map((kv) => keySegment('id', recordIn<IdOwner>(kv).job))
     const jobs = await link.jobs.get(link.queue, ids)
-    const free = kvs.filter((_, i) => !isOpen(jobs[i]?.state))
+    const free = kvs.filter((_, i) => !isOpen(jobs[i]?.state) && !(sparesDead && jobs[i]?.state === 'dead'))
     if (free.length === 0) return
     const compare = free.map(({ key, modRevision }) => writtenAt(key, modRevision))
     const { succeeded } = await link.store.txn({ compare, then: free.map(({ key }) => deleteKey(key)) })

@@ -9,6 +9,7 @@ import type { SqlTransaction } from '../../core/contracts/sql-jobs.ts'
 import type { CallOptions, WriteOptions } from '../../core/contracts/store.ts'
 import { abortedError } from '../../core/contracts/waiting.ts'
 import { inChunks } from '../../core/messages/in-chunks.ts'
+import { replacing } from './dead-letter-copy.ts'
 import { emptyInbox, inboxWrites, queueLength, stepBytesMax, type Writes } from './inbox.ts'
 import type { Addition } from './job-addition.ts'
 import { hasEnded } from './job-end.ts'
@@ -212,8 +213,9 @@ export class JobIntake {
 
   async #addAlone({ job, then }: Addition, options: WriteOptions): Promise<boolean> {
     const { keys, queue } = this.#link
+    const { signal, timeoutMs } = options
     const step: JobStep = {
-      commands: [{ queue, type: 'add', jobs: [{ ...job, replacesEnded: true }] }],
+      commands: [{ queue, type: 'add', jobs: await replacing(this.#link, job, { signal, timeoutMs }) }],
       txn: {
         compare: [isAbsent(keys.of('inbox', job.id))],
         then: [...then, deleteKey(keys.of('reuse', job.id))],

@@ -20,10 +20,10 @@ import { backoffFrom } from './queue-settings.ts'
 export interface JobOptions extends MessageOptions, Omit<WriteOptions, 'timeout'> {
   /**
    * A unique id for deduplication. Jobs with the same id are ignored until this one has ended, and for at
-   * least ten minutes after it was added. A cancelled job's id is free at once. Default: a generated id.
+   * least ten minutes after it was added. The id of a cancelled or dead job is free at once. Default: a generated id.
    */
   readonly id?: string
-  /** Groups jobs, for example by customer. The queue's `perKey` limits apply to each key separately. */
+  /** Groups jobs, for example by customer. Keys take turns, and `perKey: { concurrency: 1 }` runs each key's jobs in order. */
   readonly key?: string
   /** How long to wait before the job may start. Default: no delay. */
   readonly delay?: Duration
@@ -31,7 +31,7 @@ export interface JobOptions extends MessageOptions, Omit<WriteOptions, 'timeout'
   readonly at?: Date
   /**
    * Jobs of the same queue that must finish first. If one fails, this job fails too, unless `afterAny` is
-   * set.
+   * set. Without `afterAny`, a job that the queue has no record of is refused with `not-found`.
    */
   readonly after?: readonly (string | { readonly id: string })[]
   /** Runs the job even if a job in `after` fails. Default false. */

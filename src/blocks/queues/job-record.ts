@@ -18,6 +18,8 @@ export interface JobHeader extends MessageHeader, Ownership {
   readonly after?: readonly string[] | undefined
   /** Runs the job even if a job in `after` fails. Default false. */
   readonly afterAny?: boolean | undefined
+  /** Those of `after` that had no record when `writes` was called. The job fails if they still have none. */
+  readonly unseenAfter?: readonly string[] | undefined
   readonly attemptsMax?: number | undefined
   readonly backoff?: BackoffRange | undefined
   /** How many attempts may be lost to worker crashes without counting towards `attempts`. Default 0. */
@@ -34,6 +36,14 @@ export interface JobHeader extends MessageHeader, Ownership {
   readonly debounce?: { readonly id: string; readonly sinceMs: number } | undefined
   /** True for a completed job that keeps only the start of its data, as text. */
   readonly isTruncated?: true | undefined
+  /** True if the data are as the caller gave them, so that no schema has converted them yet. */
+  readonly isInput?: true | undefined
+  /** Identifies the queue settings of the job's producer, which hold until the job has ended. */
+  readonly statedBy?: number | undefined
+  /** The `attempts` of those settings. They apply if the worker knows of no others. */
+  readonly queueAttempts?: number | undefined
+  /** For a dead letter whose id a new job has taken: that id, percent-encoded. Its handler still gets it as `job.id`. */
+  readonly formerId?: string | undefined
 }
 
 /** Why a delivery failed. */
@@ -74,6 +84,8 @@ export interface JobNote {
   readonly uncounted?: number | undefined
   /** When the hold ends that has postponed the job, on the engine's clock. */
   readonly heldUntilMs?: number | undefined
+  /** For a dead letter from `debounce`: a later job of its id has started. */
+  readonly isSuperseded?: true | undefined
   /** The name under which the jobs that depend on this one are listed. */
   readonly dependents?: string | undefined
   /** For a blocked job: how many dependencies were looked up, and how many of them are unfinished. */

@@ -1,7 +1,7 @@
 import { keySegment, nameOfSegment } from '../../core/block/names.ts'
 import type { StoredJob } from '../../core/contracts/job-store.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
-import { headerIn, type JobHeader } from './job-record.ts'
+import { headerIn, type JobHeader, noteOf } from './job-record.ts'
 import type { QueueLink } from './queue-link.ts'
 
 const readMax = 100
@@ -23,6 +23,7 @@ export function replayedHeader(
   return {
     ...header,
     replayedAtMs: nowMs,
+    unseenAfter: undefined,
     delayMs: isEarly ? delayMs : (pacedMs ?? 0),
     notBeforeMs: notBeforeMs ?? nowMs,
     // Workers count it from `atMs`.
@@ -30,17 +31,22 @@ export function replayedHeader(
   }
 }
 
-/** Moves each job behind those that it waits for. Replayed before them, it would find them dead and die again. */
+/**
+ * Moves each job behind those that it waits for. Replayed before them, it would find them dead and die again.
+ * A debounced job that a later one has superseded is left out, unless it was named.
+ */
 export async function dependenciesFirst(
   link: QueueLink,
   ids: readonly string[],
   call: CallOptions,
+  isNamed: boolean,
 ): Promise<string[]> {
   const left = new Map<string, readonly string[]>()
   for (let at = 0; at < ids.length; at += readMax) {
     const some = ids.slice(at, at + readMax).map((id) => keySegment('id', id))
     for (const job of await link.jobs.get(link.queue, some, call))
-      if (job?.state === 'dead') left.set(job.id, headerIn(job.body).after ?? [])
+      if (job?.state === 'dead' && (isNamed || noteOf(job).isSuperseded !== true))
+        left.set(job.id, headerIn(job.body).after ?? [])
   }
   const take = (id: string): string[] => {
     const after = left.get(id)

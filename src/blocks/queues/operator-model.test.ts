@@ -61,7 +61,18 @@ class OperatorModel {
       isDropped: false,
       endings: new Map(),
     })
-    await this.queue.add(id, { id, key, delay, after: parent ? [parent] : undefined, onEnd: 'owner' })
+    const adding = this.queue.add(id, {
+      id,
+      key,
+      delay,
+      after: parent ? [parent] : undefined,
+      onEnd: 'owner',
+    })
+    if (parent === undefined || !this.#job(parent).isDropped) await adding
+    else {
+      await expect(adding).rejects.toMatchObject({ code: 'not-found' })
+      this.jobs.delete(id)
+    }
   }
 
   async act(): Promise<void> {

@@ -1,56 +1,146 @@
 import { detached } from '../../core/base/async-context.ts'
-import { recordIn } from '../../core/block/key-operations.ts'
-import { warnOfNoEffect } from '../../core/contracts/known-options.ts'
-import { pause } from '../../core/contracts/waiting.ts'
+import { textHash } from '../../core/base/text-hash.ts'
+import { deleteKey, putJson } from '../../core/block/key-operations.ts'
+import { randomId } from '../../core/block/names.ts'
+import { isAlthingError, withOutcome } from '../../core/contracts/errors.ts'
+import type { KeptLease } from '../../core/leases/kept-lease.ts'
+import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
+import type { JobHeader } from './job-record.ts'
 import type { QueueLink } from './queue-link.ts'
-import { type QueueSettingsOptions, queueSettings, settingNames } from './queue-settings.ts'
+import type { StatedSettings } from './queue-settings.ts'
+import { limitsChange, mergedSettings, readStatements } from './stored-statements.ts'
 
-/** The pauses before each look, until a worker has started. */
-const joinMs = [500, 30_000, 300_000]
-const checked = new WeakSet<QueueLink>()
-
-/**
- * Only workers apply a queue's settings. Warns of those that a producer sets and no worker has, once for each queue.
- * Producers and workers often share one definition, which deserves no warning.
- */
-export async function checkProducerSettings(
-  { link, closing }: { readonly link: QueueLink; readonly closing: AbortSignal },
-  options: QueueSettingsOptions,
-  hasWorker: () => boolean,
-): Promise<void> {
-  const given = [...settingNames, 'keepFor' as const].filter((name) => options[name] !== undefined)
-  if (given.length === 0 || hasWorker() || checked.has(link) || link.world.isSimulated === true) return
-  if (link.world.isServerless === true) return
-  checked.add(link)
-  const members = await firstMembers(link, closing, hasWorker)
-  if (members.length === 0) return
-  const workers = members.map(({ settings }) => settings ?? queueSettings())
-  const own = queueSettings(options)
-  const advice = 'pass it where you call process(). add() also takes attempts and backoff'
-  for (const name of given) {
-    const field = name === 'keepFor' ? 'results' : name
-    if (!workers.some((worker) => JSON.stringify(worker[field]) === JSON.stringify(own[field])))
-      warnOfNoEffect(
-        options,
-        [name],
-        `where the queue ${link.keys.name} only gets jobs, and no running worker reports the same value; ${advice}`,
-      )
-  }
+/** The settings of one queue handle. Equal settings are one statement. */
+export interface OwnSettings {
+  readonly link: QueueLink
+  readonly stated: StatedSettings
+  readonly hash: number
+  /** The key of the statement that outlasts its producers. */
+  readonly key: string
 }
 
-type Member = { readonly settings?: ReturnType<typeof queueSettings> }
+interface Made {
+  readonly link: QueueLink
+  stored: Promise<void> | undefined
+  lease?: KeptLease | undefined
+  leasedKey?: string
+  againAtMs: number
+}
 
-async function firstMembers(
-  { world, store, keys }: QueueLink,
-  signal: AbortSignal,
-  hasWorker: () => boolean,
-): Promise<Member[]> {
-  const page = { ...keys.range('members'), limit: 20, skipCount: true }
-  for (const waitMs of joinMs) {
-    await pause(world, waitMs, signal)
-    if (hasWorker()) break
-    const { kvs } = await detached(() => store.range(page, { signal }))
-    if (kvs.length > 0) return kvs.map(recordIn<Member>)
+const leaseTtl = '20s'
+const serverlessRenewalMs = 30_000
+const maxStatements = 10_000
+
+/** `undefined` if nothing is stated. */
+export function ownSettings(link: QueueLink, stated: StatedSettings): OwnSettings | undefined {
+  if (Object.keys(stated).length === 0) return undefined
+  const hash = textHash(JSON.stringify(stated))
+  return { link, stated, hash, key: link.keys.of('member-options', String(hash)) }
+}
+
+/** Tells the workers of each queue which settings this process has, before it adds jobs. One lease serves all queues. */
+export class ProducerSettings {
+  readonly #keeper: () => LeaseKeeper
+  readonly #program: string
+  readonly #made = new Map<string, Made>()
+  /** How many of this process's workers make each statement. Its producers then need not. */
+  readonly #workers = new Map<string, number>()
+  #lease: Promise<KeptLease> | undefined
+
+  constructor(keeper: () => LeaseKeeper, program: string) {
+    this.#keeper = keeper
+    this.#program = program
   }
-  return []
+
+  /** For the header of a job that is added under these settings. */
+  markOf({ key, hash, stated }: OwnSettings): Pick<JobHeader, 'statedBy' | 'queueAttempts'> | undefined {
+    return this.#workers.has(key) ? undefined : { statedBy: hash, queueAttempts: stated.attempts }
+  }
+
+  /** Returns `undefined` if the settings apply already. Only the first call, and one after an outage, writes. */
+  state(own: OwnSettings): Promise<void> | undefined {
+    if (this.#workers.has(own.key)) return undefined
+    const known = this.#made.get(own.key)
+    if (
+      known !== undefined &&
+      known.lease?.isValid !== false &&
+      own.link.world.clock.monotonicMs() < known.againAtMs
+    )
+      return known.stored
+    if (this.#made.size >= maxStatements) this.#withdraw(this.#made.keys().next().value as string)
+    const made: Made = { link: own.link, stored: undefined, againAtMs: Infinity }
+    this.#made.set(own.key, made)
+    const stored = detached(() => this.#store(own, made)).catch((error: unknown) => {
+      // A role that may only add jobs has no say in the queue's settings.
+      if (isAlthingError(error, 'permission-denied')) return
+      made.againAtMs = -Infinity
+      throw isAlthingError(error) ? withOutcome(error, 'none') : error
+    })
+    made.stored = stored
+    stored.then(() => (made.stored = undefined)).catch(() => {})
+    return stored
+  }
+
+  /** A worker makes this statement until it has closed. */
+  handOver({ key }: OwnSettings, closed: Promise<void>): void {
+    const count = (change: number): void => {
+      const workers = (this.#workers.get(key) ?? 0) + change
+      if (workers > 0) this.#workers.set(key, workers)
+      else this.#workers.delete(key)
+    }
+    count(1)
+    void closed.then(() => count(-1))
+    this.#withdraw(key)
+  }
+
+  /** Ends this process's statement, or all that it has made for a queue. */
+  withdraw(what: OwnSettings | QueueLink): void {
+    if ('hash' in what) return this.#withdraw(what.key)
+    for (const [key, { link }] of this.#made) if (link.queue === what.queue) this.#withdraw(key)
+  }
+
+  async close(): Promise<void> {
+    await this.#lease?.then((lease) => lease.release())
+  }
+
+  #withdraw(key: string): void {
+    const made = this.#made.get(key)
+    if (made === undefined) return
+    this.#made.delete(key)
+    const remove = async (): Promise<void> => {
+      await made.stored?.catch(() => {})
+      if (made.leasedKey !== undefined) await made.link.store.txn({ then: [deleteKey(made.leasedKey)] })
+    }
+    // If this fails, the statement ends with the lease.
+    detached(remove).catch(() => {})
+  }
+
+  async #store({ link, stated, key }: OwnSettings, made: Made): Promise<void> {
+    const { store, world } = link
+    const record = { program: this.#program, stated }
+    if (world.isServerless === true) {
+      made.againAtMs = world.clock.monotonicMs() + serverlessRenewalMs
+      await store.txn({
+        then: [putJson(key, { ...record, untilMs: world.clock.wallMs() + 2 * serverlessRenewalMs })],
+      })
+    } else {
+      const lease = await this.#validLease()
+      made.leasedKey = `${key}/${randomId(world)}`
+      await store.txn({ then: [putJson(key, record), putJson(made.leasedKey, record, lease.id)] })
+      made.lease = lease
+    }
+    if (!Object.keys(stated).some((name) => /concurrency|rate/.test(name))) return
+    // The first job must not reach an idle worker before its limits do.
+    const { status, statements } = await readStatements(link, {})
+    const change = limitsChange(link, status, mergedSettings(statements).stated)
+    if (change !== undefined) await link.run({ commands: [change] })
+  }
+
+  async #validLease(): Promise<KeptLease> {
+    const last = this.#lease
+    const lease = await last?.catch(() => undefined)
+    if (lease?.isValid === true) return lease
+    if (this.#lease === last) this.#lease = this.#keeper().keep(leaseTtl)
+    return await (this.#lease as Promise<KeptLease>)
+  }
 }

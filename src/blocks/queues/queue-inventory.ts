@@ -33,6 +33,7 @@ export const queueInventory: BlockData = {
       order: { ...byCreation, mayTie: isIndependent },
     },
     { prefix: '/althing/queues/*/members/', lifetime: 'process' },
+    { prefix: '/althing/queues/*/member-options/*/', lifetime: 'process' },
     { prefix: '/althing/queues/*/declared/', lifetime: 'process' },
     { prefix: '/althing/queues/*/news/', lifetime: 'local' },
     { prefix: '/althing/queues/*/turns/', lifetime: 'local' },

@@ -5,6 +5,7 @@ export const queuesPrefix = '/althing/queues/'
 
 type Kind =
   | 'members'
+  | 'member-options'
   | 'inbox'
   | 'jobs'
   | 'reuse'
@@ -17,6 +18,7 @@ type Kind =
  * The store keys that a queue has on every engine, beside its jobs:
  *
  *     members/WORKER   on the worker's lease
+ *     member-options/  the settings that producers state: see `stored-statements.ts`
  *     inbox/ID         a job that a user's transaction has added, until it is moved in
  *     jobs/ID          a job that a restricted role has added, until it is moved in
  *     reuse/ID         exists while such a transaction may replace the ended job of this id

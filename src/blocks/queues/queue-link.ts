@@ -192,20 +192,22 @@ export class QueueLink {
     } while (cursor !== undefined)
   }
 
-  /** Deletes the finished jobs that exceed the given count or age limits. */
+  /** Deletes the finished jobs that exceed the given count or age limits. Returns their number. */
   async trim(
     state: EndedState,
     bounds: { readonly keep?: number; readonly ageMs?: number },
     options: WriteOptions = {},
-  ): Promise<void> {
+  ): Promise<number> {
     const most = options.fence === undefined ? trimMax : this.stepJobsMax
-    for (;;) {
+    for (let count = 0; ; ) {
       const outcome = await this.run(
         { commands: [{ queue: this.queue, type: 'trim', state, most, ...bounds }] },
         options,
       )
       const reply = outcome.refused === undefined ? outcome.replies[0] : undefined
-      if (reply?.type !== 'trim' || reply.ids.length < Math.min(most, this.stepJobsMax)) return
+      const trimmed = reply?.type === 'trim' ? reply.ids.length : 0
+      count += trimmed
+      if (trimmed < Math.min(most, this.stepJobsMax)) return count
     }
   }
 }

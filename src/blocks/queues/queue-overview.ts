@@ -6,6 +6,7 @@ import { keySegment, nameOfSegment } from '../../core/block/names.ts'
 import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { invalidArgument, isAlthingError, refusal, ifError } from '../../core/contracts/errors.ts'
 import type { EndedState, StoredJob } from '../../core/contracts/job-store.ts'
+import { ownerOf, refuseOwn } from '../../core/contracts/own-names.ts'
 import { checkOneOf } from '../../core/contracts/log-arguments.ts'
 import { type CallOptions, limitsOf, type Store, type WriteOptions } from '../../core/contracts/store.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
@@ -30,6 +31,7 @@ import {
   type JobSummary,
 } from './job-finder.ts'
 import { assertFits, dataTextIn, headerIn, jobBody } from './job-record.ts'
+import { forgottenKey, noteForgotten } from './known-dependencies.ts'
 import { queuesPrefix } from './queue-keys.ts'
 import { type JobUpdate, type QueueLink, type QueueLinks, withLinks, withWrites } from './queue-link.ts'
 import { queueSettings } from './queue-settings.ts'
@@ -126,6 +128,7 @@ export class QueueOverview {
   /** Cancels a job. Returns false if it has already ended, and rejects with `not-found` if it is unknown. */
   async cancel(queue: string, id: string, options: WriteOptions = {}): Promise<boolean> {
     options = callOptions(options, writeNames)
+    refuseOwn('queue', queue, 'cancel a job of')
     const isPlain = (options.fence ?? options.signal ?? options.timeoutMs) === undefined
     const burst = isPlain ? this.#joinBurst(queue, id) : undefined
     if (burst !== undefined && (await burst).delete(id)) return true
@@ -144,6 +147,7 @@ export class QueueOverview {
     options: CallOptions = {},
   ): Promise<boolean> {
     options = callOptions(options, writeNames)
+    refuseOwn('queue', queue, 'reschedule a job of')
     const moving: Change = ({ world }, job) => {
       if (job.state === 'active' || hasEnded(job)) return undefined
       const header = { ...headerIn(job.body), ...start }
@@ -175,6 +179,7 @@ export class QueueOverview {
     const { perSecond, data, id } = options
     if (data !== undefined && id === undefined)
       throw refusal('invalid-argument', 'data can be replaced for one job only: pass its id too')
+    if (data !== undefined) refuseOwn('queue', queue, 'change a job of')
     if (perSecond !== undefined && !(perSecond > 0))
       throw invalidArgument('perSecond', perSecond, 'a number above 0')
     let count = 0
@@ -185,8 +190,8 @@ export class QueueOverview {
     return await this.#on(queue, options, async (link) => {
       const { signal, fence, dryRun } = options
       const ids = await changeAll(link, 'dead', again, { ...options, dryRun: true })
-      if (dryRun) return ids
-      const ordered = await dependenciesFirst(link, ids, { signal })
+      const ordered = await dependenciesFirst(link, ids, { signal }, id !== undefined)
+      if (dryRun) return ordered
       return [...(await changeJobs(link, ordered, again, { signal, fence }))]
     })
   }
@@ -196,7 +201,12 @@ export class QueueOverview {
     const options = callOptions(given, [...selectionNames, 'state'])
     const { state = 'dead', signal, fence } = options
     checkOneOf('state', state, jobStates)
+    // No state is lost with these: a hook's dead letter is an ending that the user's own code has failed to handle.
+    const isSpare =
+      state === 'completed' || (state === 'dead' && ownerOf('queue', queue)?.block === 'endings')
+    if (!isSpare && options.dryRun !== true) refuseOwn('queue', queue, 'purge')
     return await this.#on(queue, options, async (link) => {
+      if (state === 'dead' && options.dryRun !== true) return await dropDead(link, options)
       if (state === 'dead' || state === 'completed')
         return await changeAll(link, state, removing(state), options)
       const change = state === 'active' ? cancelling : cancellingIdle
@@ -208,7 +218,8 @@ export class QueueOverview {
       if (await hasWorkers()) return purged
       // No worker trims the records of cancelled jobs, and a purge is to free room. Their dependents must see them first.
       await new JobDependencies(link).resolve(signal)
-      await link.trim('cancelled', { keep: queueSettings().results.most }, { signal, fence })
+      if ((await link.trim('cancelled', { keep: queueSettings().results.most }, { signal, fence })) > 0)
+        await noteForgotten(link, { signal })
       return purged
     })
   }
@@ -221,6 +232,7 @@ export class QueueOverview {
   async remove(queue: string, options: CallOptions & { readonly force?: boolean } = {}): Promise<void> {
     const { force = false, ...rest } = callOptions(options, ['force', ...callNames])
     if (typeof force !== 'boolean') throw invalidArgument('force', force, 'true or false')
+    if (force) refuseOwn('queue', queue, 'force the removal of')
     await this.#on(queue, rest, async (link, call) => {
       const assertIdle = async (mayHaveJobs: boolean): Promise<void> => {
         const { workers, waiting, delayed = 0, active, retrying, dead } = await summaryOf(link, call)
@@ -253,6 +265,9 @@ export class QueueOverview {
           )
       await clear('declared')
       await clear('duplicates')
+      const { kvs } = await link.store.range({ ...link.keys.range('member-options'), limit: 100 }, call)
+      const left = kvs.filter(({ lease }) => lease === 0).map(({ key }) => key)
+      await link.store.txn({ then: [forgottenKey(link), ...left].map(deleteKey) }, call)
       await link.run({ commands: [{ queue: link.queue, type: 'drop' }] }, call)
     })
   }
@@ -307,6 +322,15 @@ export class QueueOverview {
       })
     })
   }
+}
+
+/** Jobs that wait for a dead one must learn of its failure before its record goes. */
+async function dropDead(link: QueueLink, selection: Selection): Promise<readonly string[]> {
+  const { signal } = selection
+  await new JobDependencies(link).resolve(signal).catch(ifError('no-space'))
+  const ids = await changeAll(link, 'dead', removing('dead'), selection)
+  if (ids.length > 0) await noteForgotten(link, { signal })
+  return ids
 }
 
 const cancelling: Change = (link, job, misses) => {

@@ -17,7 +17,7 @@ interface QueueRate extends Rate {
   readonly inCode: Rate | undefined
 }
 
-/** The limits of a worker's code, with the operator's changes. */
+/** The limits of the code, with the operator's changes. */
 export function configuration(inCode: QueueLimits, meta: Meta): QueueChange {
   let change: QueueChange & { limits: QueueLimits } = { limits: inCode }
   for (const scope of rateScopes) {
@@ -27,6 +27,14 @@ export function configuration(inCode: QueueLimits, meta: Meta): QueueChange {
     change = { limits: withRate(change.limits, scope, changed), meta: { ...change.meta, ...recorded } }
   }
   return change
+}
+
+/** The queue's limits without the operator's changes. */
+export function limitsInCode(status: QueueStatus): QueueLimits {
+  return rateScopes.reduce(
+    (limits, scope) => withRate(limits, scope, rateInCode(status, scope)),
+    status.limits,
+  )
 }
 
 export async function readRates(link: QueueLink, call: CallOptions): Promise<QueueRate[]> {

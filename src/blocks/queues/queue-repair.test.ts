@@ -44,7 +44,7 @@ describe('an operator', () => {
     withBed(async (app) => {
       const queues = new QueueService(app)
       await queues.open('mail').addMany(['größe/1', 'größe/12', 'other'].map((id) => ({ id, data: 0 })))
-      await queues.open('sms').add(0, { id: 'größe/1', after: ['a b'] })
+      await queues.open('sms').add(0, { id: 'größe/1', after: ['a b'], afterAny: true })
       await queues.open('mail').cancel('größe/1')
       expect(await operations.find.run(deskOf(app), { prefix: 'größe/1', by: 'id', limit: 20 }, {})).toEqual([
         { name: 'mail', id: 'größe/1', state: 'cancelled' },
@@ -87,10 +87,11 @@ describe('an operator', () => {
           expect(starts).toBe(count)
         })
       await queues.open('mail').addMany(Array.from({ length: 20 }, (_, data) => ({ data })))
-      deploy(1)
+      const old = deploy(1)
       await reaches(1, { max: 1, isChanged: false })
       await limit('mail', 5)
       deploy(2)
+      await old.close()
       await reaches(5, { max: 5, isChanged: true, inCode: { max: 2 } })
       await limit('mail', 0)
       await eventually(app.world, async () =>

@@ -11,10 +11,10 @@ import { ClaimLoop } from './claims/claim-loop.ts'
 import { Queue, type QueueOptions, type QueueParts, type TypedQueue } from './queue.ts'
 import { type QueueLink, QueueLinks } from './queue-link.ts'
 import { QueueOverview } from './queue-overview.ts'
-import { queueSettings } from './queue-settings.ts'
+import { ownSettings, ProducerSettings } from './producer-settings.ts'
+import { statedSettings } from './queue-settings.ts'
 import { repeatDeclarer } from './repeat-declarer.ts'
 import { JobWorker } from './worker.ts'
-import { jobRetries } from './job-retries.ts'
 import { interrupt } from '../../core/block/interrupt.ts'
 import { checkOptionNames } from '../../core/contracts/call-options.ts'
 
@@ -50,6 +50,7 @@ export class QueueService extends Service {
   readonly #ttlMs: number
   readonly #ids: Uuids
   readonly #links: QueueLinks
+  readonly #producers: ProducerSettings
   readonly #declarers = new Map<string, Declarer>()
   readonly #queuesOfWorkers = new WeakMap<object, string>()
 
@@ -60,6 +61,7 @@ export class QueueService extends Service {
     this.#ttlMs = leaseTtlMs('ttl', ttl)
     this.#ids = new Uuids(options.world)
     this.#links = new QueueLinks(options.store, options.world)
+    this.#producers = this.#kept(new ProducerSettings(() => this.keeper, program))
     this.held.set(this.#links, async () => {
       const workers = [...this.held.keys()].filter(
         (each) => each instanceof JobWorker || each instanceof ClaimLoop,
@@ -107,10 +109,12 @@ export class QueueService extends Service {
   open<Payload>(name: string, options: QueueOptions<Payload> = {}): Queue<Payload> {
     this.assertOpen()
     const link = this.#links.to(name)
-    const settings = queueSettings(options)
-    const retries = jobRetries(options, settings)
+    const stated = statedSettings(options)
+    const own = ownSettings(link, stated)
     const parts: QueueParts = {
       link,
+      own,
+      producers: this.#producers,
       overview: this.overview,
       newId: () => this.#ids.v7(),
       closing: this.closing,
@@ -118,19 +122,14 @@ export class QueueService extends Service {
       withdraw: (id) => this.#declarers.get(name)?.withdraw(id),
       openQueue: (other, given) => this.open(other, given),
       work: (handler, options) => {
-        const workerParts = {
-          link,
-          keeper: this.keeper,
-          settings,
-          retries,
-          program: this.#program,
-          ttlMs: this.#ttlMs,
-        }
+        const workerParts = { link, keeper: this.keeper, stated, program: this.#program, ttlMs: this.#ttlMs }
+        if (options.replace === true) this.#producers.withdraw(link)
         for (const old of options.replace === true ? this.held.keys() : [])
           if (this.#queuesOfWorkers.get(old) === name) void (old as JobWorker).drain()
         const worker = new JobWorker(workerParts, handler, options)
         this.held.set(worker, () => worker[interrupt]())
         this.#queuesOfWorkers.set(worker, name)
+        if (own !== undefined) this.#producers.handOver(own, worker.closed)
         void worker.closed.then(() => this.held.delete(worker))
         return worker
       },

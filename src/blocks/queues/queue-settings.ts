@@ -16,7 +16,7 @@ export interface RateOption {
   readonly per: Duration
 }
 
-/** Settings for the whole queue, across all processes. Those of the most recently started worker apply. */
+/** Settings for the whole queue, across all processes. An option that one process sets holds for all. */
 export interface QueueSettingsOptions {
   /** The maximum number of running jobs across all workers. Default: no limit. */
   readonly concurrency?: number
@@ -38,9 +38,9 @@ export interface QueueSettingsOptions {
   readonly backoff?: BackoffOption
   /** How long a finished job and its result are kept. Default `'1h'`. */
   readonly keepFor?: Duration | undefined
-  /** How many finished jobs are kept. Default: the newest 1,000. */
+  /** How many finished jobs are kept. */
   readonly results?: {
-    /** The maximum number of results to keep, up to 1,000,000. Default 1,000. */
+    /** The maximum number of results to keep, up to 1,000,000. Default: as many as fit into 64 MiB, and at least 1,000. */
     readonly max?: number
     /**
      * Whether a completed job keeps its data, so that a search finds it. Of larger data, it keeps the first
@@ -50,7 +50,21 @@ export interface QueueSettingsOptions {
   }
 }
 
-/** Workers store these in their records, where producers compare them. */
+/** The options that a process has set, checked and without defaults. Each merges with other processes' on its own. */
+export interface StatedSettings {
+  readonly concurrency?: number
+  readonly rate?: Rate
+  readonly 'perKey.concurrency'?: number
+  readonly 'perKey.rate'?: Rate
+  readonly attempts?: number
+  readonly backoff?: BackoffRange
+  /** In milliseconds. */
+  readonly keepFor?: number
+  readonly 'results.max'?: number
+  readonly 'results.data'?: boolean
+}
+
+/** The settings with their defaults. */
 export interface QueueSettings extends QueueLimits {
   readonly attempts: number
   readonly backoff: BackoffRange
@@ -66,34 +80,61 @@ const maxCount = 1_000_000
 
 /** Checked, with the defaults. Throws `invalid-argument`. */
 export function queueSettings(options: QueueSettingsOptions = {}): QueueSettings {
-  const { concurrency, rate, perKey, attempts, keepFor } = withDefaults(
-    { attempts: patientRetries.attempts, keepFor: '1h' },
-    options,
-  )
+  return settingsFrom(statedSettings(options))
+}
+
+/** Throws `invalid-argument`. */
+export function statedSettings(options: QueueSettingsOptions): StatedSettings {
+  const { concurrency, rate, perKey, attempts, backoff, keepFor, results } = options
   checkOptionNames(perKey ?? {}, ['concurrency', 'rate'])
   for (const each of [rate, perKey?.rate]) checkOptionNames(each, ['max', 'per'])
-  checkOptionNames(options.results ?? {}, ['max', 'data'])
-  const { max, data } = withDefaults({ max: 1_000 }, options.results ?? {})
-  if (typeof data !== 'boolean' && data !== undefined)
-    throw invalidArgument('results.data', data, 'true or false')
+  checkOptionNames(results ?? {}, ['max', 'data'])
+  if (typeof results?.data !== 'boolean' && results?.data !== undefined)
+    throw invalidArgument('results.data', results.data, 'true or false')
+  const count = (field: string, given: number | undefined, min: number, max = maxCount) =>
+    given === undefined ? undefined : wholeNumber(field, given, min, max)
+  return withDefaults(
+    {},
+    {
+      concurrency: count('concurrency', concurrency, 1),
+      rate: rateOf('rate', rate),
+      'perKey.concurrency': count('perKey.concurrency', perKey?.concurrency, 1),
+      'perKey.rate': rateOf('perKey.rate', perKey?.rate),
+      attempts: count('attempts', attempts, 1, 1_000),
+      backoff: backoff === undefined ? undefined : backoffFrom(backoff),
+      keepFor: keepFor === undefined ? undefined : durationArgument('keepFor', keepFor),
+      'results.max': count('results.max', results?.max, 0),
+      'results.data': results?.data,
+    },
+  )
+}
+
+export function settingsFrom(stated: StatedSettings): QueueSettings {
+  const { attempts = patientRetries.attempts, backoff = backoffFrom(), keepFor: forMs = 3_600_000 } = stated
+  const results = { forMs, most: stated['results.max'] ?? 1_000, data: stated['results.data'] }
+  return { ...limitsFrom(stated), attempts, backoff, results }
+}
+
+export function limitsFrom(stated: StatedSettings): QueueLimits {
+  const perKey = { concurrency: stated['perKey.concurrency'], rate: stated['perKey.rate'] }
   return {
-    concurrency: concurrency === undefined ? undefined : wholeNumber('concurrency', concurrency, 1, maxCount),
-    rate: rateOf('rate', rate),
-    perKey: perKey && {
-      concurrency:
-        perKey.concurrency === undefined
-          ? undefined
-          : wholeNumber('perKey.concurrency', perKey.concurrency, 1, maxCount),
-      rate: rateOf('perKey.rate', perKey.rate),
-    },
-    attempts: wholeNumber('attempts', attempts, 1, 1_000),
-    backoff: backoffFrom(options.backoff),
-    results: {
-      forMs: durationArgument('keepFor', keepFor),
-      most: wholeNumber('results.max', max, 0, maxCount),
-      data,
-    },
+    concurrency: stated.concurrency,
+    rate: stated.rate,
+    perKey: hasLimits(perKey) ? perKey : undefined,
   }
+}
+
+export function statedLimits({ concurrency, rate, perKey }: QueueLimits): StatedSettings {
+  const copy = (each: Rate | undefined) => each && { max: each.max, perMs: each.perMs }
+  return withDefaults(
+    {},
+    {
+      concurrency,
+      rate: copy(rate),
+      'perKey.concurrency': perKey?.concurrency,
+      'perKey.rate': copy(perKey?.rate),
+    },
+  )
 }
 
 /** Checked, with the defaults. Throws `invalid-argument`. */

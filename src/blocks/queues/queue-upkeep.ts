@@ -3,19 +3,24 @@ import type { Membership } from './claims/membership.ts'
 import { emptyInbox } from './inbox.ts'
 import { JobDependencies } from './job-dependencies.ts'
 import { sweepOwners } from './job-duplicates.ts'
+import { noteForgotten } from './known-dependencies.ts'
 import type { QueueLink } from './queue-link.ts'
-import type { QueueSettings } from './queue-settings.ts'
+import { type StatedSettings, settingsFrom } from './queue-settings.ts'
 import { Repeats, type SeenRepeats } from './repeats.ts'
 
 /** The oldest worker trims at each look. The others do so this often, in case it is blocked or falls behind. */
 const spareTrimMs = 10_000
 const ownerSweepMs = 30_000
+/** Without `results.max`, the completed jobs of a queue may take this much. */
+const resultBytes = 64 * 2 ** 20
+/** What an engine stores for each job, beside its body and note. */
+const jobOverheadBytes = 300
 
 /** Starts what a worker does for its queue beside the jobs: the inbox, dependencies, repeats and old results. Returns the part for each look at the queue. */
 export function startUpkeep(
   link: QueueLink,
   member: Membership,
-  { results }: QueueSettings,
+  stated: () => StatedSettings,
   repeats?: SeenRepeats,
 ): (status: QueueStatus) => void {
   const dependencies = new JobDependencies(link)
@@ -28,20 +33,33 @@ export function startUpkeep(
     void resolving.follow(link.keys.range('after/due'))
   })
   void new Repeats(link, member, repeats).follow()
-  const bounds = { keep: results.most, ageMs: Math.ceil(results.forMs) }
+  const bounds = () => {
+    const { most, forMs } = settingsFrom(stated()).results
+    return { keep: most, ageMs: Math.ceil(forMs) }
+  }
+  let completed = 0
   const sweeping = member.chore(() => dependencies.sweep())
-  const trimming = member.chore(() => link.trim('completed', bounds))
+  const trimming = member.chore(async () => {
+    const { keep, ageMs } = bounds()
+    const isSized = stated()['results.max'] === undefined
+    if (isSized && completed <= keep) await link.trim('completed', { ageMs })
+    else
+      await link.trim('completed', {
+        keep: isSized ? Math.max(keep, await resultsThatFit(link)) : keep,
+        ageMs,
+      })
+  })
   const trimmingCancelled = member.chore(async () => {
     // Without its record, a cancelled job would count as completed for those that wait for it.
     await emptyInbox(link)
     await dependencies.resolve(member.signal)
-    await link.trim('cancelled', bounds)
+    if ((await link.trim('cancelled', bounds())) > 0) await noteForgotten(link)
   })
   const { clock } = link.world
   let sweepAtMs = clock.monotonicMs() + ownerSweepMs
   const sweepingOwners = member.chore(async () => {
     link.hasDebounced = false
-    const mayRemain = await sweepOwners(link, link.keys.range('duplicates')).catch(() => true)
+    const mayRemain = await sweepOwners(link, link.keys.range('duplicates'), true).catch(() => true)
     link.hasDebounced ||= mayRemain
   })
   let trimAtMs = clock.monotonicMs() + spareTrimMs
@@ -57,7 +75,15 @@ export function startUpkeep(
     }
     if (member.rank > 0 && clock.monotonicMs() < trimAtMs) return
     trimAtMs = clock.monotonicMs() + spareTrimMs
-    if (counts.completed > 0) trimming.request()
+    completed = counts.completed
+    if (completed > 0) trimming.request()
     if (counts.cancelled > 0) trimmingCancelled.request()
   }
+}
+
+/** Goes by the size of the newest results. */
+async function resultsThatFit({ jobs, queue }: QueueLink): Promise<number> {
+  const { jobs: newest } = await jobs.list(queue, { state: 'completed', limit: 20, isDescending: true })
+  const bytes = newest.reduce((sum, { body, note }) => sum + body.length + note.length + jobOverheadBytes, 1)
+  return Math.floor((resultBytes * newest.length) / bytes)
 }

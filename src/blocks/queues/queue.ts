@@ -5,7 +5,7 @@ import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { writeTxn, fencesOf, fenceCompare } from '../../core/contracts/fenced-txn.ts'
-import { replaces, warnOfIgnoredOption } from '../../core/contracts/known-options.ts'
+import { refuseOption, replaces } from '../../core/contracts/known-options.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
@@ -14,8 +14,15 @@ import type { SqlTransaction } from '../../core/contracts/sql-jobs.ts'
 import type { CallOptions, Compare, Operation, WriteOptions } from '../../core/contracts/store.ts'
 import { limitsOf } from '../../core/contracts/store.ts'
 import { isTraced } from '../../core/contracts/tracing.ts'
-import { abortedError, keepingAlive, pause } from '../../core/contracts/waiting.ts'
+import {
+  abortedError,
+  keepingAlive,
+  pause,
+  settledWithin,
+  untilAborted,
+} from '../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
+import { isInput } from '../../core/schemas/received-data.ts'
 import type { StandardSchema } from '../../core/schemas/standard-schema.ts'
 import { deleteKey, isPresent } from '../../core/block/key-operations.ts'
 import { checkedName, keySegment } from '../../core/block/names.ts'
@@ -34,11 +41,12 @@ import { jobEndings } from './job-endings.ts'
 import { JobIntake } from './job-intake.ts'
 import { headerFrom, jobOptionNames, type JobOptions } from './job-options.ts'
 import { liftHold } from './job-postponement.ts'
-import { assertFits, encodeRecord, jobBody } from './job-record.ts'
+import { assertFits, encodeRecord, jobBody, type JobHeader } from './job-record.ts'
 import { JobResults } from './job-results.ts'
 import type { QueueLink } from './queue-link.ts'
 import { type QueueOverview, type ReplayOptions, replayNames } from './queue-overview.ts'
-import { checkProducerSettings } from './producer-settings.ts'
+import { assertDependenciesKnown, notePromised, unknownDependencies } from './known-dependencies.ts'
+import type { OwnSettings, ProducerSettings } from './producer-settings.ts'
 import { type QueueSettingsOptions, settingNames } from './queue-settings.ts'
 import { type ReceivedJob, type ReceiveOptions, Receiver } from './receiver.ts'
 import {
@@ -51,6 +59,7 @@ import {
   setRepeat,
   timesOf,
 } from './repeats.ts'
+import { type CoStatement, coStatement } from './stored-statements.ts'
 import { missedRule } from './missed-repeats.ts'
 import type { JobHandler, JobWorker, WorkerOptions } from './worker.ts'
 import { callNames, callOptions, checkOptionNames, writeNames } from '../../core/contracts/call-options.ts'
@@ -65,8 +74,8 @@ import { assertResident } from '../../core/contracts/shifts.ts'
 /** Options for `queues.open`. */
 export interface QueueOptions<Payload> extends QueueSettingsOptions {
   /**
-   * Validates each payload before it is stored. It accepts any Standard Schema, such as Zod, Valibot or
-   * ArkType.
+   * Validates each payload before it is stored, and before this process's handler gets it. It accepts any
+   * Standard Schema, such as Zod, Valibot or ArkType.
    */
   readonly schema?: StandardSchema<Payload>
   /**
@@ -150,10 +159,14 @@ export interface TypedQueue<Payload, Result> extends Queue<Payload, Result> {
 interface Encoded {
   readonly text: string
   readonly typed?: { readonly type: string; readonly version: number }
+  readonly marks: Pick<JobHeader, 'isInput' | 'statedBy' | 'queueAttempts' | 'unseenAfter'>
 }
 
 export interface QueueParts {
   readonly link: QueueLink
+  /** The settings that this handle was opened with, if any. */
+  readonly own: OwnSettings | undefined
+  readonly producers: ProducerSettings
   readonly overview: QueueOverview
   newId(): string
   /** Of the service. */
@@ -184,7 +197,6 @@ export class Queue<Payload = unknown, Result = unknown> {
   readonly #options: QueueOptions<Payload>
   #declared: Promise<void> | undefined
   #isDeclared = false
-  #role: 'producer' | 'worker' | undefined
   readonly #maxJobs: number | undefined
   readonly #waitTimeoutMs: number
   readonly #intake: JobIntake
@@ -220,8 +232,8 @@ export class Queue<Payload = unknown, Result = unknown> {
 
   /**
    * Adds a job, and resolves once the engine has stored it.
-   * @throws `invalid-argument` for an invalid payload or option, `too-large` for an oversized payload, or
-   * `overloaded` if the queue stays full.
+   * @throws `invalid-argument` for an invalid payload or option, `too-large` for an oversized payload,
+   * `not-found` for an unknown job in `after`, or `overloaded` if the queue stays full.
    *
    * @example
    * ```ts
@@ -237,6 +249,8 @@ export class Queue<Payload = unknown, Result = unknown> {
       return job as AddedJob<Result>
     }
     const addition = this.#prepared(await this.#encoded(data), options)
+    const ready = this.#ready([options], {})
+    if (ready !== undefined) await ready
     await this.#takePlaces(1, signal)
     const isNew =
       (await this.#intake.add(addition)) ||
@@ -271,8 +285,15 @@ export class Queue<Payload = unknown, Result = unknown> {
       additions.push(
         this.#prepared(await this.#encoded(data, transaction === undefined), options, isOneOfMany),
       )
+    const ready = this.#ready(jobs, { signal, timeoutMs })
+    // The user's transactions may hold all connections.
+    if (ready !== undefined)
+      await (transaction === undefined ? ready : withinSecondConnection(this.#world, ready))
     if (transaction === undefined) await this.#takePlaces(additions.length, signal)
-    else this.#assertOpen()
+    else {
+      this.#assertOpen()
+      for (const { job } of additions) notePromised(this.#parts.link, job.id)
+    }
     const added = new Set<Addition>()
     const store = async (some: readonly Addition[]): Promise<void> => {
       const areNew = await (transaction === undefined
@@ -290,6 +311,16 @@ export class Queue<Payload = unknown, Result = unknown> {
     }
     if (this.#world.shifts) await this.#world.shifts.tell()
     return additions.map((each, i) => this.#added(jobs[i]?.id ?? each.job.id, added.has(each)))
+  }
+
+  /** States this handle's settings, and checks the jobs' dependencies. Usually there is nothing to wait for. */
+  #ready(jobs: readonly JobOptions[], { signal, timeoutMs }: CallOptions): Promise<void> | undefined {
+    this.#assertOpen()
+    const { link, own, producers } = this.#parts
+    const stating = own && producers.state(own)
+    const stated = stating && untilAborted(stating, signal)
+    if (jobs.every(({ after }) => after === undefined)) return stated
+    return Promise.resolve(stated).then(() => assertDependenciesKnown(link, jobs, { signal, timeoutMs }))
   }
 
   async #freeIds(
@@ -314,19 +345,26 @@ export class Queue<Payload = unknown, Result = unknown> {
    * ```
    */
   async writes(data: Payload, options: JobOptions = {}): Promise<JobWrites> {
-    const addition = this.#prepared(await this.#encoded(data), options)
+    const encoded = await this.#encoded(data)
+    let addition = this.#prepared(encoded, options)
+    await this.#ready([], options)
+    // These may still join the same transaction.
+    const unseenAfter = await unknownDependencies(this.#parts.link, [options], { signal: options.signal })
+    if (unseenAfter.length > 0)
+      addition = this.#prepared({ ...encoded, marks: { ...encoded.marks, unseenAfter } }, options)
     await this.#freeIds([options], options)
+    notePromised(this.#parts.link, addition.job.id)
     const writes = { id: options.id ?? addition.job.id, ...(await this.#intake.writes(addition)) }
     if (options.fence === undefined) return writes
     return { ...writes, compare: [...fencesOf(options.fence).map(fenceCompare), ...writes.compare] }
   }
 
-  #prepared({ text, typed }: Encoded, options: JobOptions, isOneOfMany = false): Addition {
+  #prepared({ text, typed, marks }: Encoded, options: JobOptions, isOneOfMany = false): Addition {
     checkOptionNames(options, jobOptionNames)
     const { keys, store, world } = this.#parts.link
     const atMs = world.clock.wallMs()
     const id = options.id === undefined ? this.#parts.newId() : keySegment('id', options.id)
-    const said = Object.assign(headerFrom({ ...options, ...typed }, atMs), ownershipIn(world, options))
+    const said = Object.assign(headerFrom({ ...options, ...typed }, atMs), ownershipIn(world, options), marks)
     for (const job of options.after ?? []) {
       // Its id is unknown here, so it would count as done.
       const { queue = this.name } = job as Partial<AddedJob>
@@ -341,8 +379,8 @@ export class Queue<Payload = unknown, Result = unknown> {
 
   /**
    * Adds a job that starts after `delay` without another call for this `id`. Until the job starts, each call
-   * replaces its data and returns it with `isNew: false`. A later call adds a new job, so the last data always
-   * runs. It throws like {@link add}.
+   * replaces its data and returns it with `isNew: false`. A later call adds a new job, which runs
+   * after that one has ended, so the last data always runs last. It throws like {@link add}.
    *
    * @example
    * ```ts
@@ -353,6 +391,7 @@ export class Queue<Payload = unknown, Result = unknown> {
     this.#assertOpen()
     const { job, ...rule } = debounceRule(id, options)
     const addition = this.#prepared(await this.#encoded(data), job)
+    await this.#ready([], job)
     const makeRoom = () => this.#takePlaces(1, job.signal)
     const added = await debounceJob(this.#parts.link, { ...rule, job: addition.job, makeRoom })
     if (this.#world.shifts) await this.#world.shifts.tell()
@@ -373,13 +412,14 @@ export class Queue<Payload = unknown, Result = unknown> {
     checkOptionNames(options, [...repeatOptionNames, ...jobOptionNames])
     const { standalone = false } = options
     if (typeof standalone !== 'boolean') throw invalidArgument('standalone', standalone, 'true or false')
-    warnOfIgnoredOption('queue.repeat', options, 'id')
+    refuseOption('queue.repeat', options, 'id')
     const { keys, store, world } = this.#parts.link
-    const { text, typed } = await this.#encoded(data)
+    const { text, typed, marks } = await this.#encoded(data)
     // Each begins a trace of its own: that of this call would never end.
     const header = {
       ...headerFrom({ ...options, ...typed }, world.clock.wallMs()),
       ...ownershipIn(world, options),
+      ...marks,
       traceparent: options.traceparent,
     }
     checkRepeatId(id)
@@ -394,6 +434,7 @@ export class Queue<Payload = unknown, Result = unknown> {
       repeatTimes(schedule)
       await addOverdue(this.#parts.link, key, { signal: options.signal, timeoutMs: options.timeoutMs })
     }
+    await this.#ready([], options)
     await setRepeat(store, key, schedule, header, text, options, isData ? undefined : code)
     if (isData) this.#parts.withdraw(id)
     if (world.shifts === undefined) return
@@ -443,6 +484,7 @@ export class Queue<Payload = unknown, Result = unknown> {
       concurrency: wholeNumber('concurrency', concurrency, 1, 10_000),
       prefetch: wholeNumber('prefetch', prefetch, 0, 10_000),
       sizesClaims: options.prefetch === undefined,
+      coStatement: Reflect.get(options, coStatement) as CoStatement | undefined,
       timeoutMs: timeout === undefined ? undefined : durationArgument('timeout', timeout),
       replace: replaces(options),
     })
@@ -468,9 +510,12 @@ export class Queue<Payload = unknown, Result = unknown> {
     return this.#work((job) => batches.add(job), { concurrency, prefetch: 0, timeoutMs, replace, batches })
   }
 
-  #work(handler: JobHandler<Payload>, options: Omit<WorkerOptions<Payload>, 'type'>): JobWorker<Payload> {
-    this.#role = 'worker'
-    const worker = this.#parts.work(handler, { ...options, type: this.#options.type })
+  #work(
+    handler: JobHandler<Payload>,
+    options: Omit<WorkerOptions<Payload>, 'type' | 'schema'>,
+  ): JobWorker<Payload> {
+    const { type, schema } = this.#options
+    const worker = this.#parts.work(handler, { ...options, type, schema })
     this.#workers.add(worker)
     void worker.closed.then(() => this.#workers.delete(worker))
     return worker
@@ -682,6 +727,8 @@ export class Queue<Payload = unknown, Result = unknown> {
   async close(): Promise<void> {
     this.#waits.abort(refusal('closed', `queue ${this.name} was closed`))
     this.#waits = new AbortController()
+    const { own, producers } = this.#parts
+    if (own !== undefined) producers.withdraw(own)
     const receiver = this.#receiver
     this.#receiver = undefined
     await receiver?.close()
@@ -725,14 +772,15 @@ export class Queue<Payload = unknown, Result = unknown> {
 
   /** Checked, and with its type and version. */
   async #encoded(payload: Payload, declares = true): Promise<Encoded> {
-    if (this.#role === undefined) {
-      this.#role = 'producer'
-      checkProducerSettings(this.#parts, this.#options, () => this.#role === 'worker').catch(() => {})
-    }
+    const { own, producers } = this.#parts
     const { type, schema } = this.#options
     const checked = type !== undefined || schema === undefined ? payload : await checkedData(schema, payload)
     checkLoss('data', checked)
-    if (type === undefined) return { text: dataText(checked, 'data', valueDialects.internal) }
+    const marks = {
+      isInput: (type === undefined && isInput(payload, checked)) || undefined,
+      ...(own && producers.markOf(own)),
+    }
+    if (type === undefined) return { text: dataText(checked, 'data', valueDialects.internal), marks }
     if (declares) {
       this.#declared ??= declareType(this.#parts.link.store, type)
       await this.#declared.catch((error: unknown) => {
@@ -741,7 +789,7 @@ export class Queue<Payload = unknown, Result = unknown> {
       })
     }
     const { data, ...typed } = await type.encode(payload)
-    return { text: dataText(data, 'data', valueDialects.internal), typed }
+    return { text: dataText(data, 'data', valueDialects.internal), typed, marks }
   }
 
   /** Waits while the queue is full. */
@@ -774,6 +822,11 @@ export class Queue<Payload = unknown, Result = unknown> {
       if (signal?.aborted === true) throw abortedError(signal)
     }
   }
+}
+
+/** Lets the caller go on if `work` takes long, and rejects if it fails before then. */
+async function withinSecondConnection(world: World, work: Promise<void>): Promise<void> {
+  await Promise.race([work, settledWithin(world, work, secondConnectionMs)])
 }
 
 function heldKeyOf(options: HoldTarget): string {

@@ -4,7 +4,7 @@ import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import { abortedError, pause, settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
-import type { ActiveJob } from './delivery.ts'
+import { ActiveDelivery, type ActiveJob } from './delivery.ts'
 import { reject, retryAfter } from './job-errors.ts'
 import type { JobHandler, JobWorker } from './worker.ts'
 import { interrupt } from '../../core/block/interrupt.ts'
@@ -52,8 +52,8 @@ export class Receiver<Payload> {
 
   async receive({ signal, timeout }: ReceiveOptions = {}): Promise<ReceivedJob<Payload> | undefined> {
     const timeoutMs = timeout === undefined ? undefined : durationArgument('timeout', timeout)
-    const kept = this.#kept.shift()
-    if (kept !== undefined) return kept
+    const at = this.#kept.findIndex((job) => ActiveDelivery.isHeld(job))
+    if (at >= 0) return this.#kept.splice(at, 1)[0]
     const waiting = createDeferred<ReceivedJob<Payload>>()
     this.#waiting.push(waiting)
     const wanted = this.#waiting.length + this.#worker.active

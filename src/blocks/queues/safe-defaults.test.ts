@@ -207,7 +207,7 @@ test('a replayed job, a changed rate and a reset as 0.5.0 stored them keep their
     const queues = new QueueService(app)
     const link = QueueService.worksOf(queues).links.to('pay')
     const queue = queues.open('pay')
-    await queue.add(0, { id: 'child', after: ['parent'] })
+    await queue.add(0, { id: 'child', after: ['parent'], afterAny: true })
     const parent = {
       id: 'parent',
       state: 'blocked',

@@ -11,6 +11,9 @@ import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { type HandledMessage, handleTraced } from '../../core/messages/traced-handler.ts'
 import type { MessageType } from '../../core/messages/types/message-type.ts'
+import { acceptedData } from '../../core/messages/types/checked-data.ts'
+import { checkReceived } from '../../core/schemas/received-data.ts'
+import type { StandardSchema } from '../../core/schemas/standard-schema.ts'
 import { validateMutation } from '../../core/model/validate.ts'
 import { type Claim, unclaimed } from './claims/claim.ts'
 import { ClaimLoop } from './claims/claim-loop.ts'
@@ -28,18 +31,20 @@ import { retryAfter, wishOf } from '../../core/retries/retry-errors.ts'
 import { ownedJob } from './job-endings.ts'
 import { expired, failureFrom } from './job-errors.ts'
 import { failAndAwait, failAndHold, type Overrun, postponeIfHeld } from './job-postponement.ts'
-import { attemptsOf, noteOf } from './job-record.ts'
+import { attemptsOf, headerIn, noteOf } from './job-record.ts'
 import { jobScope } from './job-scope.ts'
 import { type JobUpdate, type QueueLink, withWrites } from './queue-link.ts'
-import { hasLimits, type QueueSettings, queueSettings } from './queue-settings.ts'
+import { hasLimits, type QueueSettings, type StatedSettings } from './queue-settings.ts'
 import { startUpkeep } from './queue-upkeep.ts'
 import { RefusalLog, refusalIn, refusalWait } from '../../core/retries/refusal-wait.ts'
 import { firstFailureHint } from '../../core/retries/retry-policy.ts'
-import type { JobRetries } from './job-retries.ts'
+import { jobRetries, type JobRetryPolicy } from './job-retries.ts'
 import { checkOptionNames } from '../../core/contracts/call-options.ts'
 import { interrupt } from '../../core/block/interrupt.ts'
 import { currentOperation, inTraceOfFailure, noteFailure } from '../../core/contracts/tracing.ts'
-import { configuration } from './queue-rates.ts'
+import { type CoStatement, statementsIn } from './stored-statements.ts'
+import { WorkerSettings } from './worker-settings.ts'
+import { markSuperseded } from './job-debouncer.ts'
 import type { SeenRepeats } from './repeats.ts'
 import { warningIfSlow } from '../../core/block/slow-close.ts'
 import { asAttempt } from '../../core/retries/work-attempt.ts'
@@ -54,8 +59,7 @@ export type JobHandler<Payload, Result = unknown> = (job: ActiveJob<Payload>) =>
 export interface WorkerParts {
   readonly link: QueueLink
   readonly keeper: LeaseKeeper
-  readonly settings: QueueSettings
-  readonly retries: JobRetries
+  readonly stated: StatedSettings
   readonly program: string
   readonly ttlMs: number
 }
@@ -75,6 +79,8 @@ export interface WorkerOptions<Payload> {
   readonly batches?: Pick<JobBatches<Payload>, 'control' | 'setConcurrency' | 'drain'>
   /** Data are read in its form. */
   readonly type: MessageType<Payload> | undefined
+  readonly schema: StandardSchema<Payload> | undefined
+  readonly coStatement?: CoStatement | undefined
 }
 
 const startRetryMs = 500
@@ -97,8 +103,7 @@ const mistakes = new Set([
 /** Runs a handler for the jobs of one queue, and reconnects after outages. */
 export class JobWorker<Payload = unknown> {
   readonly #link: QueueLink
-  readonly #settings: QueueSettings
-  readonly #retries: JobRetries
+  readonly #shared: WorkerSettings
   readonly #refusals: RefusalLog
   readonly #handler: JobHandler<Payload>
   readonly #options: WorkerOptions<Payload>
@@ -116,22 +121,31 @@ export class JobWorker<Payload = unknown> {
   readonly #names = new Set<string>()
 
   constructor(parts: WorkerParts, handler: JobHandler<Payload>, options: WorkerOptions<Payload>) {
-    const { link, settings } = parts
+    const { link, stated } = parts
     this.#link = link
-    this.#settings = settings
-    this.#retries = parts.retries
+    this.#shared = new WorkerSettings(link, stated, parts.program)
     this.#refusals = new RefusalLog(link.world)
     this.#handler = handler
     this.#options = options
     this.#slots = options.concurrency
-    const sizesClaims = options.sizesClaims === true && settings.attempts > 1 && !hasLimits(settings)
+    const maySizeClaims = (): boolean => this.#settings.attempts > 1 && !hasLimits(this.#settings)
+    const sizesClaims = options.sizesClaims === true && maySizeClaims()
     this.#recordsLastStarts = sizesClaims || options.prefetch > 0
+    const own = Object.keys(stated).length === 0 ? undefined : { stated, settings: this.#settings }
     const isWatched = !isOfWorkflow(link.keys.name)
     this.#loop = new ClaimLoop({
       ...parts,
       sizesClaims,
+      maySizeClaims,
       nameSuffix: this.#recordsLastStarts ? recorderSuffix : '',
-      ownSettings: JSON.stringify(settings) === JSON.stringify(queueSettings()) ? undefined : settings,
+      ownSettings: () => ({ ...own, workflow: options.coStatement?.own() }),
+      onStatements: (kvs) => {
+        const statements = statementsIn(link.keys, kvs)
+        this.#shared.see(statements)
+        options.coStatement?.see(
+          statements.flatMap(({ program, workflow }) => (workflow ? { program, options: workflow } : [])),
+        )
+      },
       concurrency: options.concurrency,
       prefetch: options.prefetch,
       work: (claim) =>
@@ -144,17 +158,18 @@ export class JobWorker<Payload = unknown> {
         const update = handedOver(link, job, hadWholeCall)
         return this.#logged(update, noteOf({ ...job, note: update.change.note ?? '' }).failure?.message)
       },
-      onJoin: ({ name }, status) => {
+      onJoin: (member, status) => {
         if (this.#names.size >= maxNames) this.#names.clear()
-        this.#names.add(name)
-        return this.#join(status)
+        this.#names.add(member.name)
+        return this.#shared.join(member, status)
       },
       onServe: (member) => {
         if (isWatched && options.timeoutMs === undefined)
           this.#silent = new SilentJobs(link, parts.program, member.signal)
-        this.#upkeep = startUpkeep(link, member, settings, this.#repeats)
+        this.#upkeep = startUpkeep(link, member, () => this.#shared.stated, this.#repeats)
       },
-      onLook: (status) => {
+      onLook: (status, member) => {
+        this.#shared.look(member, status)
         this.#upkeep?.(status)
         this.#silent?.look(this.#loop.running, (claim) => this.#waits?.slots.isWaiting(claim) === true)
       },
@@ -247,13 +262,12 @@ export class JobWorker<Payload = unknown> {
     return this.drain()
   }
 
-  async #join({ meta, limits, counts }: QueueStatus): Promise<void> {
-    const link = this.#link
-    const { concurrency, rate, perKey } = this.#settings
-    const change = configuration({ concurrency, rate, perKey }, meta)
-    // The command also creates the queue.
-    const isNeeded = counts.waiting === 0 || hasLimits(limits) || hasLimits(change.limits)
-    if (isNeeded) await link.run({ commands: [{ queue: link.queue, type: 'configure', ...change }] })
+  get #settings(): QueueSettings {
+    return this.#shared.current
+  }
+
+  #retries(job: StoredJob): JobRetryPolicy {
+    return jobRetries(this.#shared, headerIn(job.body))
   }
 
   #recovery(lost: StoredJob): JobUpdate {
@@ -265,9 +279,8 @@ export class JobWorker<Payload = unknown> {
     return { change: { ...unclaimed(job), ifVersion: job.version } }
   }
 
-  #isLastAttempt({ job }: Claim, { attempt, header }: Delivery): boolean {
-    if (attempt === 1) return (header.attemptsMax ?? this.#settings.attempts) === 1
-    return attempt >= this.#retries(job).attempts
+  #isLastAttempt({ attempt, header }: Delivery): boolean {
+    return attempt >= jobRetries(this.#shared, header).attempts
   }
 
   /** Returns the job to the queue if it cannot start now. */
@@ -294,8 +307,7 @@ export class JobWorker<Payload = unknown> {
       return
     }
     if (delivery.header.debounce !== undefined) link.hasDebounced = true
-    if (this.#recordsLastStarts && this.#isLastAttempt(claim, delivery) && !(await this.#recordStart(claim)))
-      return
+    if (this.#recordsLastStarts && this.#isLastAttempt(delivery) && !(await this.#recordStart(claim))) return
     let ending: Promise<AlthingError | undefined>
     try {
       const returned = await this.#handled(claim, delivery)
@@ -468,8 +480,14 @@ export class JobWorker<Payload = unknown> {
     const { clock } = this.#link.world
     const { atMs, ttlMs } = delivery.header
     if (ttlMs !== undefined && clock.wallMs() > atMs + ttlMs) throw expired(ttlMs)
-    const { timeoutMs, type } = this.#options
+    const { timeoutMs, type, schema } = this.#options
+    const { isInput, debounce, after } = delivery.header
     if (type !== undefined) delivery.data = await dataIn(delivery, type)
+    else if (schema !== undefined)
+      delivery.data = acceptedData(await checkReceived(schema, delivery.data, isInput))
+    if (debounce !== undefined && after !== undefined) await markSuperseded(this.#link, after).catch(() => {})
+    // Nothing may be awaited between this check and the handler.
+    if (!claim.isHeld) throw retryAfter(0, 'its worker lost it before the handler began', { counts: false })
     if (timeoutMs !== undefined) delivery.endMs = clock.monotonicMs() + timeoutMs
     const scope = jobScope(
       delivery,

@@ -1,4 +1,5 @@
 import { exactJson } from '../../core/base/exact-json.ts'
+import { oldFailure } from './migrations/old-families.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { valueIn } from '../../blocks/queues/job-record.ts'
 import type { Any } from './any.ts'
@@ -116,7 +117,7 @@ export class JobFields<DataType, ReturnType, NameType extends string> {
     this.attemptsMade = state === 'active' ? attempts - 1 : attempts
     this.stalledCounter = note.stalls ?? 0
     this.failedReason = note.failure?.message
-    this.deferredFailure = note.deferredFailure ?? bull.failure
+    this.deferredFailure = note.deferredFailure ?? oldFailure(entry)
     this.finishedOn = entry.hasEnded ? stored?.atMs : undefined
     this.processedOn = state === 'active' ? stored?.atMs : note.processedOn
     this.processedBy = note.processedBy

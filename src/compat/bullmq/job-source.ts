@@ -1,12 +1,15 @@
 import { createDeferred } from '../../core/base/deferred.ts'
 import type { ClaimReply, QueueStatus, StoredJob } from '../../core/contracts/job-store.ts'
 import { limitsOf } from '../../core/contracts/store.ts'
+import { recordIn } from '../../core/block/key-operations.ts'
+import { mergeStated } from '../../core/block/stated-options.ts'
 import { isStoreFull } from '../../core/contracts/store-reserve.ts'
 import { type Claim, isSameDelivery } from '../../blocks/queues/claims/claim.ts'
 import { ClaimLoop } from '../../blocks/queues/claims/claim-loop.ts'
 import type { Membership } from '../../blocks/queues/claims/membership.ts'
 import { sweepOwners } from '../../blocks/queues/job-duplicates.ts'
-import { queueSettings } from '../../blocks/queues/queue-settings.ts'
+import type { Chore } from '../../blocks/queues/claims/chore.ts'
+import { type StoredStatement, statementsIn } from '../../blocks/queues/stored-statements.ts'
 import { startUpkeep } from '../../blocks/queues/queue-upkeep.ts'
 import { Entry } from './storage/entry.ts'
 import { Hold, tokenOf } from './storage/hold.ts'
@@ -14,7 +17,7 @@ import { stall } from './storage/job-moves.ts'
 import { advanceScheduler, sweepSchedulers } from './storage/job-schedulers.ts'
 import { sweepOldLayout } from './migrations/old-layout.ts'
 import type { QueueData } from './storage/queue-data.ts'
-import { changeLimits } from './storage/queue-limits.ts'
+import { changeLimits, type Limits, type RateLimit } from './storage/queue-limits.ts'
 import { Job } from './job.ts'
 import type { QueueBase } from './queue-base.ts'
 import { workerNameMark, type WorkerOptions } from './worker-options.ts'
@@ -41,11 +44,14 @@ export class JobSource {
   readonly #sink: JobSink
   /** An idle worker's claim may share its call with `queue.add()`, which must return before the job starts. */
   #turn: Promise<void> | undefined
+  /** The limiter of the running workers. */
+  #limiter: RateLimit | undefined
+  #limiting: Chore | undefined
   #onLook: ((status: QueueStatus) => void) | undefined
 
   constructor(worker: QueueBase<WorkerOptions>, data: QueueData, sink: JobSink) {
     const { link, works } = data
-    const { name, lockDuration = works.ttlMs } = worker.opts
+    const { name, limiter, lockDuration = works.ttlMs } = worker.opts
     const { leaseTtlMsMin, leaseTtlMsMax } = limitsOf(link.store.capabilities)
     this.#worker = worker
     this.#data = data
@@ -65,6 +71,8 @@ export class JobSource {
         // Nothing is left for the loop to change.
         return { change: { id: job.id, ifState: [] } }
       },
+      ownSettings: () => ({ limiter }),
+      onStatements: (kvs) => this.#seeLimiters(statementsIn(link.keys, kvs)),
       onJoin: (member) => this.#join(member),
       onLook: (status) => this.#onLook?.(status),
       onShort: (reply) => {
@@ -86,13 +94,32 @@ export class JobSource {
     hold.extend(this.#worker.opts.lockDuration ?? this.#data.works.ttlMs)
   }
 
+  /** A worker without a limiter must not lift that of the others. */
+  #seeLimiters(statements: readonly StoredStatement[]): void {
+    const stated = statements.map(({ program, kv }) => ({
+      program,
+      options: { limiter: recordIn<Limits>(kv).limiter },
+    }))
+    const slower = (a: RateLimit, b: RateLimit) => (a.max / a.duration < b.max / b.duration ? a : b)
+    const { limiter } = mergeStated<Limits>(stated, { limiter: slower }).options
+    if (JSON.stringify(limiter) === JSON.stringify(this.#limiter)) return
+    this.#limiter = limiter
+    this.#limiting?.request()
+  }
+
+  async #applyLimiter(): Promise<void> {
+    const change = { limiter: this.#limiter }
+    await changeLimits(this.#data, change).catch((error: unknown) => {
+      if (!isStoreFull(error)) throw error
+      return changeLimits(this.#data, change, false)
+    })
+  }
+
   async #join(member: Membership): Promise<void> {
     const data = this.#data
-    const { limiter, settings } = this.#worker.opts
-    await changeLimits(data, { limiter }).catch((error: unknown) => {
-      if (!isStoreFull(error)) throw error
-      return changeLimits(data, { limiter }, false)
-    })
+    const { settings } = this.#worker.opts
+    this.#limiting = member.chore(() => this.#applyLimiter())
+    await this.#applyLimiter()
     const sweeping = member.chore(async () => {
       await sweepOwners(data.link, data.keys.range('duplicates'))
       await sweepSchedulers(data, settings?.repeatStrategy)
@@ -100,7 +127,7 @@ export class JobSource {
     const converting = member.chore(() => sweepOldLayout(data))
     // The previous release may still store its schedulers as repeats.
     void converting.follow(data.link.keys.range('repeats'))
-    const nativeUpkeep = startUpkeep(data.link, member, queueSettings({}))
+    const nativeUpkeep = startUpkeep(data.link, member, () => ({}))
     let dueMs = -Infinity
     this.#onLook = (status) => {
       if (data.world.clock.monotonicMs() < dueMs) return
@@ -130,7 +157,7 @@ export class JobSource {
       await (this.#turn ??= new Promise((resolve) => this.#data.world.timers.immediate(resolve)))
       if (job.repeatJobKey !== undefined) await this.#scheduleNext(job.repeatJobKey, job.id)
       if (this.#worker.opts.skipLockRenewal) this.expire(hold)
-      if (claim.lost.fired === undefined) await this.#sink.work(job, hold)
+      if (claim.isHeld) await this.#sink.work(job, hold)
     } catch (error) {
       this.#sink.onError(error)
     } finally {

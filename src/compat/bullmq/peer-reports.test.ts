@@ -24,6 +24,30 @@ test('a job that never ends does not stop a rate-limited worker', () =>
     await worker.close(true)
   }))
 
+test("a worker without a limiter leaves another's in force, until that one has closed", () =>
+  simulate(async (app) => {
+    const { world, connection, queue } = opened(app)
+    const limited = new Worker('q', async () => {}, { connection, limiter: { max: 1, duration: 3_600_000 } })
+    await sleep(world, 500)
+    const free = new Worker('q', async () => {}, { connection })
+    await sleep(world, 500)
+    await queue.addBulk([1, 2, 3].map((data) => ({ name: 'n', data })))
+    await sleep(world, 2_000)
+    expect(await queue.getCompletedCount()).toBe(1)
+    await limited.close()
+    await eventually(world, async () => expect(await queue.getCompletedCount()).toBe(3))
+    await free.close()
+  }))
+
+test("BullMQ's calls cannot empty the queue of a workflow", () =>
+  simulate(async (app) => {
+    const { connection } = opened(app)
+    const { id } = await connection.queues.open('transactions/order').add(0)
+    const queue = new Queue('transactions/order', { connection })
+    for (const call of [() => queue.drain(), () => queue.obliterate(), () => queue.remove(id)])
+      await expect(call()).rejects.toThrow('keeps its state there')
+  }))
+
 // bullmq#4163
 test('a worker closes although its jobs keep delaying themselves', () =>
   simulate(async (app) => {

@@ -1,3 +1,4 @@
+import { refuseOwn } from '../../core/contracts/own-names.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { keySegment } from '../../core/block/names.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
@@ -270,6 +271,7 @@ export class Queue<DataType = Any, ResultType = Any, NameType extends string = s
   /** Deletes the queue with all its jobs. Throws while jobs are active, unless forced. */
   obliterate(options: { readonly force?: boolean; readonly count?: number } = {}): Promise<void> {
     return this.#traced('obliterate', async (data) => {
+      refuseOwn('queue', data.name, 'remove')
       await this.pause()
       if (!options.force && (await this.getActiveCount()) > 0)
         throw new Error('Cannot obliterate queue with active jobs')

@@ -49,18 +49,12 @@ function withoutEmpty(options: object): Record<string, Any> {
 }
 
 function ofOptions(options: Record<string, Any>): Target {
-  const { url, password, db, tls, keyPrefix, sentinels } = options
+  const { tls, keyPrefix, sentinels } = options
   if (keyPrefix) throw lacking('the option keyPrefix of connection', "use the queue's prefix, as in BullMQ")
   if (sentinels && !options['name']) throw lacking('the option sentinels of connection without name')
   const whole = urlOf(options)
   if (!/^(redis|valkey)/.test(whole)) return { url: whole }
   const isSecure = /^(rediss|valkeys):/.test(whole)
-  if (url)
-    warnOfNoEffect(
-      { db, password, tls: !isSecure && tls },
-      ['db', 'password', 'tls'],
-      'beside connection.url; put it in the URL',
-    )
   const more = Object.entries(options).filter(
     ([name, value]) => passedOn.includes(name) && (value ?? undefined) !== undefined,
   )
@@ -70,11 +64,27 @@ function ofOptions(options: Record<string, Any>): Target {
 }
 
 function urlOf(options: Record<string, Any>): string {
-  if (options['url']) return options['url'] as string
+  if (options['url']) return completedUrl(options)
   const { host = '127.0.0.1', port = 6379, username, password, db = 0, tls } = options
   const user =
     (password ?? undefined) === undefined
       ? ''
       : `${encodeURIComponent(username ?? '')}:${encodeURIComponent(password)}@`
   return `${tls ? 'rediss' : 'redis'}://${user}${host.includes(':') ? `[${host}]` : host}:${port}/${db}`
+}
+
+/** As in ioredis, the options fill in what the URL leaves out. A second place for the database is refused, since it selects the data. */
+function completedUrl({ url, username, password, db, tls }: Record<string, Any>): string {
+  if (!/^(redis|valkey)s?:/.test(url) || !(password || db || tls) || !URL.canParse(url)) return url as string
+  const whole = new URL(url)
+  if (db && whole.pathname.length <= 1)
+    throw lacking(
+      'the option db beside connection.url',
+      'put the database into the URL, as in redis://HOST/2',
+    )
+  if (password && whole.password === '') {
+    whole.username ||= encodeURIComponent(username ?? '')
+    whole.password = encodeURIComponent(password)
+  }
+  return tls ? whole.href.replace(/^(redis|valkey):/, '$1s:') : whole.href
 }

@@ -122,13 +122,13 @@ test('a chain keeps its order whatever its ids, also when it is replayed', () =>
   }))
 
 // bull#2236
-test('a job with the id of a dead one replaces it', () =>
+test('a job with the id of a dead one runs, and the dead letter stays', () =>
   withQueues(async (queues) => {
     const queue = queues.open('mails')
     queue.process(failIfBad)
     await expect((await queue.add('bad', { id: 'ada' })).result()).rejects.toThrow(/bad/)
     expect(await (await queue.add('good', { id: 'ada', delay: '1s' })).result()).toBe('good')
-    expect(await queue.replay()).toEqual([])
+    expect(await queue.deadLetters()).toMatchObject([{ id: expect.stringMatching(/^ada~/) }])
   }))
 
 // bull#1828

@@ -41,7 +41,7 @@ test('jobs and tasks keep their order', () =>
     const following = (await Migration.begin(move)).follow(stop.signal)
     for (const id of ids.slice(70)) await queue.add(id, { id })
     // With one revision for both, each would wait for the other.
-    await queue.add('x', { id: 'x', after: ['y'] })
+    await queue.add('x', { id: 'x', after: ['y'], afterAny: true })
     await queue.add('y', { id: 'y', after: ['x'] })
     for (const id of ['c', 'a', 'b']) await new ComputeService(old).submit('task', 1, { id })
     stop.abort()

@@ -80,6 +80,16 @@ export const lineCases: Cases = {
     await s.configure({ resetKey: 'a' })
     expect(await s.claimed()).toEqual(['a2'])
   },
+  async 'a shorter window applies at once to the starts of a longer one'(s) {
+    const limitsOf = (perMs: number) => ({ rate: { max: 1, perMs }, perKey: { rate: { max: 1, perMs } } })
+    await s.configure({ limits: limitsOf(1_000 * hourMs) })
+    await s.add({ id: 'a', key: 'k' }, { id: 'b', key: 'k' })
+    await s.claimOne()
+    await s.change({ id: 'a', state: 'removed' })
+    expect(await s.claimed()).toEqual([])
+    await s.configure({ limits: limitsOf(20) })
+    await waitFor(async () => expect(await s.claimed()).toEqual(['b']))
+  },
   async 'a start ages only once its job has changed'(s) {
     await s.configure({ limits: { rate: { max: 1, perMs: 20 } } })
     await s.add('a', 'b')

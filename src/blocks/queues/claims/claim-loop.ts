@@ -33,6 +33,8 @@ export interface ClaimLoopOptions extends MemberParts {
   readonly prefetch: number
   /** The worker chooses its prefetch by the speed of its handlers. */
   readonly sizesClaims?: boolean
+  /** False while the queue's settings rule that out. */
+  maySizeClaims?(): boolean
   /** Does the job and calls `claim.end`. A job that is still active afterwards goes back to the queue. */
   work(claim: Claim): Promise<void>
   /** Runs under each new lease, before its first claim. */
@@ -40,7 +42,7 @@ export interface ClaimLoopOptions extends MemberParts {
   /** Starts the background work of a membership, which need not delay the first job. */
   onServe?(member: Membership): void
   /** See {@link Membership.serve}. */
-  onLook?(status: QueueStatus): void
+  onLook?(status: QueueStatus, member: Membership): void
   /** A claim gave fewer jobs than it asked for. */
   onShort?(reply: ClaimReply): void
   /** Joining or claiming failed, and is tried again. */
@@ -196,7 +198,10 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     if (this.#isBackingOff || member?.lease.isValid !== true) return undefined
     // Under a rate limit, a returned job would use up a start.
     if (this.#sizer !== undefined)
-      this.#prefetch = this.#isRated ? 0 : this.#sizer.prefetch(this.#concurrency)
+      this.#prefetch =
+        this.#isRated || this.#options.maySizeClaims?.() === false
+          ? 0
+          : this.#sizer.prefetch(this.#concurrency)
     const prefetch = this.#prefetch
     const room = this.#unstoredEnds + this.#returning > 0 ? 0 : Math.max(0, this.#room)
     if (!(room > 0 ? this.#mayFindJobs || addsJobs : this.#wakeups?.mustPassOn)) return undefined
@@ -255,6 +260,11 @@ export class ClaimLoop implements Claimer, ClaimOwner {
     this.#claimError = error
     this.#wakeAfter(retryMs + this.#report(error))
     microtask(() => this.#options.onError?.(error))
+  }
+
+  /** Whether this worker still has the lease under which it claimed the job. */
+  hasLeaseOf({ job }: Claim): boolean {
+    return this.#member?.name === job.worker && this.#member.lease.isValid
   }
 
   /** Frees the job's concurrency slot, so that the worker can start another job. */
@@ -426,7 +436,7 @@ export class ClaimLoop implements Claimer, ClaimOwner {
         // A status that is older than the last claim looks like a loss.
         else if (mayHaveLost) check(true)
         if (status.counts.waiting + status.counts.delayed > 0) wakeups.checkForWork()
-        this.#options.onLook?.(status)
+        this.#options.onLook?.(status, member)
       }
       await member.serve(onLook, (countBefore) => wakeups.membersChanged(countBefore))
     } finally {

@@ -15,6 +15,8 @@ export type Decide = (job: StoredJob) => JobUpdate | Promise<JobUpdate>
 export interface ClaimOwner {
   readonly link: QueueLink
   readonly closing: AbortSignal
+  /** Whether this worker still has the lease under which it claimed the job. */
+  hasLeaseOf(claim: Claim): boolean
   /** Frees the job's concurrency slot, so that the worker can start another job. */
   free(claim: Claim): void
   /** Retries the write while the store is full, and starts no jobs in the meantime. */
@@ -49,6 +51,11 @@ export class Claim {
     this.job = job
     this.isRated = isRated
     this.startByMs = startByMs
+  }
+
+  /** Reads the clock, since a process that was frozen runs pending callbacks before the timer that fires `lost`. */
+  get isHeld(): boolean {
+    return this.lost.fired === undefined && this.#owner.hasLeaseOf(this)
   }
 
   /** Updates the job and keeps it active. Returns false if a condition of `txn` fails. */

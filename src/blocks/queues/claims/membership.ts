@@ -7,6 +7,7 @@ import { followRange, type RangeState } from '../../../core/block/range-follower
 import { byCreation } from '../../../core/block/range-pages.ts'
 import { untilTickMs, forUpkeep } from '../../../core/contracts/beat.ts'
 import type { QueueStatus, StoredJob } from '../../../core/contracts/job-store.ts'
+import type { KeyValue } from '../../../core/contracts/store.ts'
 import { isStoreFull } from '../../../core/contracts/store-reserve.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { KeptLease } from '../../../core/leases/kept-lease.ts'
@@ -15,6 +16,7 @@ import { lastSegment } from '../queue-keys.ts'
 import type { QueueLink } from '../queue-link.ts'
 import { Chore } from './chore.ts'
 import type { Decide } from './claim.ts'
+import { statementRange } from '../stored-statements.ts'
 import { version } from '../../../core/base/version.ts'
 
 /** In `members/WORKER`. */
@@ -28,8 +30,10 @@ export interface MemberParts {
   readonly link: QueueLink
   readonly program: string
   readonly nameSuffix?: string
-  /** The queue's settings, unless they are the defaults. Producers compare theirs. */
-  readonly ownSettings?: object | undefined
+  /** This worker's settings for the queue, which go into its record. */
+  readonly ownSettings?: () => object
+  /** Gets the keys of `statementRange`, at the join and after each change. */
+  readonly onStatements?: (kvs: Iterable<KeyValue>) => void
   /** Ends the delivery of a job whose worker is gone. */
   readonly recover: Decide
 }
@@ -83,11 +87,16 @@ export class Membership {
 
   /** Comes before the first claim: so a worker that has jobs and no key is gone for good. */
   async join(): Promise<QueueStatus> {
-    const { link, program, ownSettings: settings } = this.#parts
+    const { link, program, ownSettings, onStatements } = this.#parts
     const call = { signal: this.signal }
     await untilOlderProcessesLeave(link, link.keys.of('members', ''), this.signal)
-    const record = { althing: version, program, settings }
-    await link.store.txn({ then: [putJson(link.keys.of('members', this.name), record, this.lease.id)] }, call)
+    const record = { althing: version, program, ...ownSettings?.() }
+    const put = putJson(link.keys.of('members', this.name), record, this.lease.id)
+    const { replies } = await link.store.txn(
+      { then: [put, { op: 'range', ...statementRange(link.keys) }] },
+      call,
+    )
+    if (replies[1]?.op === 'range') onStatements?.(replies[1].kvs)
     // The stored format can change until the queue has a member. In a full store, the upkeep completes the migration.
     await link.jobs.migrate(link.queue, call).catch((error: unknown) => {
       if (!isStoreFull(error)) throw error
@@ -123,15 +132,17 @@ export class Membership {
     await new Promise<void>((resolve, reject) => {
       const onState = ({ kvs, changed }: RangeState): void => {
         const { count } = this
-        this.#members = byCreation([...kvs.values()]).map(({ key }) => lastSegment(key))
+        const members = [...kvs.values()].filter(({ key }) => key.startsWith(link.keys.of('members', '')))
+        this.#members = byCreation(members).map(({ key }) => lastSegment(key))
         if (!this.#members.includes(this.name)) return resolve()
         this.rank = this.#members.indexOf(this.name)
         if (this.isSenior) this.#senior.resolve()
+        this.#parts.onStatements?.(kvs.values())
         onMembers(count)
         if (changed?.every((key) => kvs.has(key)) !== true) looking.request()
       }
       const { store, world, keys } = link
-      followRange({ store, world, range: keys.range('members'), signal: this.signal, onState }).then(
+      followRange({ store, world, range: statementRange(keys), signal: this.signal, onState }).then(
         resolve,
         reject,
       )
@@ -169,7 +180,7 @@ export class Membership {
   }
 
   async #report({ totals }: QueueStatus): Promise<void> {
-    const { link, program, ownSettings: settings } = this.#parts
+    const { link, program, ownSettings } = this.#parts
     const nowMs = link.world.clock.monotonicMs()
     const perSecond = this.#meter.look(nowMs, totals)
     if (this.#members[0] !== this.name) return
@@ -178,7 +189,7 @@ export class Membership {
     const key = link.keys.of('members', this.name)
     await link.store.txn({
       compare: [isPresent(key)],
-      then: [putJson(key, { althing: version, program, settings, perSecond }, this.lease.id)],
+      then: [putJson(key, { althing: version, program, ...ownSettings?.(), perSecond }, this.lease.id)],
     })
     this.#meter.reported = perSecond
     this.#reportAtMs = nowMs + Math.min(idleTicks * tickMs, (this.count - 1) * reportMsPerMember)

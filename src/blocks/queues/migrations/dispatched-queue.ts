@@ -162,7 +162,11 @@ async function moveSome(link: QueueLink, ids: readonly string[]): Promise<number
   if (then.length === 0) return entries.length
   const commands: JobCommand[] = [
     { queue, type: 'change', changes: moves.flatMap(({ change }) => change ?? []) },
-    { queue, type: 'add', jobs: moves.flatMap(({ add }) => add ?? []) },
+    {
+      queue,
+      type: 'add',
+      jobs: moves.flatMap(({ add, kept = [] }) => (add === undefined ? [] : [add, ...kept])),
+    },
   ]
   const compare = [sealed, ...entries.flatMap((entry) => isUnchanged(keys, entry))]
   const { refused } = await link.run({ commands, txn: { compare, then } })

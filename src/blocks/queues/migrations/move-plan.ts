@@ -2,6 +2,7 @@ import { deleteKey } from '../../../core/block/key-operations.ts'
 import type { JobChange, JobToAdd, StoredJob } from '../../../core/contracts/job-store.ts'
 import type { Operation } from '../../../core/contracts/store.ts'
 import { resultJson } from '../../../core/contracts/values.ts'
+import { deadLetterCopy } from '../dead-letter-copy.ts'
 import { additionOf } from '../job-addition.ts'
 import { cancellation, endNotice, hasEnded, isReplaceable, resultEvent } from '../job-end.ts'
 import { headerIn, noteOf, noteText } from '../job-record.ts'
@@ -12,6 +13,8 @@ import { isCopy, jobOf, type OldEntry } from './dispatched-records.ts'
 /** The writes that commit together with the deletion of an entry. */
 export interface Move {
   readonly add?: JobToAdd
+  /** The dead letter whose id `add` takes. */
+  readonly kept?: readonly JobToAdd[]
   readonly change?: JobChange
   readonly writes?: readonly Operation[] | undefined
 }
@@ -33,7 +36,7 @@ export function moveOf(
     return { change, writes: txn?.then }
   }
   if (current !== undefined && !isReplaceable(current, nowMs)) return {}
-  return addition(link.keys, entry, job, nowMs)
+  return { ...addition(link.keys, entry, job, nowMs), kept: hasEnded(job) ? [] : deadLetterCopy(current) }
 }
 
 /** Its worker is gone. The worker that claims it next knows whether it has an attempt left. */

@@ -3,6 +3,7 @@ import type { JobChange, JobCommand, JobToAdd, QueueChange } from '../../../core
 import { lines, timeOf } from './layout.ts'
 import type { QueueState } from './queue-state.ts'
 import { flags, type Job } from './records.ts'
+import { fitToRate } from './starts.ts'
 
 /** A trim passes over so many unique jobs. The next one goes on from there. */
 const sparedMax = 1_000
@@ -171,6 +172,7 @@ export function configure(queue: QueueState, given: QueueChange): void {
   if (limits !== head.limits || isPaused !== head.isPaused || holdMs !== undefined) queue.notify('work')
   // The head outlives this commit, so it must hold what a reader of the store would get.
   head.limits = JSON.parse(JSON.stringify(limits)) as typeof limits
+  fitToRate(head.starts, limits.rate, queue.time.steadyMs)
   head.isPaused = isPaused
   head.lastNumber = Math.max(head.lastNumber, lastNumber)
   if (holdMs !== undefined) head.heldUntilMs = holdMs === 0 ? 0 : wholeMs(queue.time.steadyMs + holdMs)

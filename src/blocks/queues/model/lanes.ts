@@ -1,7 +1,7 @@
 import type { Draft } from './draft.ts'
 import { firstPart, lines, sortable, timeOf } from './layout.ts'
 import type { Head } from './records.ts'
-import { emptyAtMs, nextStartMs, noStarts, type Starts } from './starts.ts'
+import { emptyAtMs, fitToRate, nextStartMs, noStarts, type Starts } from './starts.ts'
 
 export interface Lane {
   active: number
@@ -36,6 +36,7 @@ export class Lanes {
     const before = this.#draft.get(laneKey(key))
     const lane = laneOf(before)
     const { turn, rest } = lane
+    fitToRate(lane.starts, this.#head.limits.perKey?.rate, this.#nowMs)
     change?.(lane)
     this.#place(key, lane)
     this.#move(lines.turns, turn, lane.turn, key)

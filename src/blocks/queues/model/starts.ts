@@ -36,6 +36,13 @@ export function emptyAtMs({ aging }: Starts, rate: Rate | undefined): number {
   return rate === undefined || last === undefined ? 0 : Math.ceil(last[0] + rate.perMs)
 }
 
+/** Dates back the starts that an earlier, longer window has rounded far into the future. */
+export function fitToRate(starts: Starts, rate: Rate | undefined, nowMs: number): void {
+  if (rate === undefined) return
+  const latestMs = nowMs + Math.ceil(rate.perMs / partsPerWindow)
+  for (const start of starts.aging) start[0] = Math.min(start[0], latestMs)
+}
+
 /** Lets one pending start age from now on. */
 export function beginAging(starts: Starts, rate: Rate | undefined, nowMs: number): void {
   starts.pending -= 1

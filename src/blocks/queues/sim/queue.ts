@@ -1,11 +1,14 @@
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
+import type { StandardSchema } from '../../../core/schemas/standard-schema.ts'
 import type { Delivery } from '../delivery.ts'
 import type { Queue } from '../queue.ts'
 import { QueueKeys } from '../queue-keys.ts'
 import { QueueService } from '../queue-service.ts'
 import type { InvariantViolation } from '../../../testing/invariants/violation.ts'
+import { NewestWrite } from './newest-write.ts'
 import { checkQueueRules, checkRate } from './queue-rules.ts'
+import { workTtlMs } from '../../../testing/recipe-simulation/recipe-configuration.ts'
 import { insisted, rest, tried, type User } from '../../../testing/recipe-simulation/user.ts'
 import { type CreateWorkload, Workload } from '../../../testing/recipe-simulation/workload.ts'
 
@@ -17,11 +20,13 @@ const clockErrorMs = 2_500
 
 /** Every user adds jobs and does them. Each job writes an effect together with its end. */
 class QueueWorkload extends Workload {
-  readonly leavesNothingUnder = ['work', 'rated', 'succession'].flatMap((name) =>
+  readonly leavesNothingUnder = ['work', 'rated', 'edits', 'succession'].flatMap((name) =>
     ['job', 'held', 'members', 'inbox', 'after'].map((kind) => `${new QueueKeys(name).prefix}${kind}/`),
   )
   override readonly hasWorkers = true
   readonly #acknowledged = new Set<string>()
+  readonly #newest = new NewestWrite()
+  #edits = 0
   #isRated = false
   #lastId: string | undefined
   readonly counts = { added: 0, delayed: 0, begun: 0, again: 0, failed: 0, cancelled: 0 }
@@ -49,18 +54,23 @@ class QueueWorkload extends Workload {
         prefetch: user.random.pick([0, 0, 4]),
       },
     )
+    const edits = open(service, 'edits', this.#freezing(user))
+    edits.process((job) => this.#index(user, job), { concurrency: 3 })
     const rated = open(service, 'rated')
     rated.process(() => {}, { concurrency: 5 })
     if (!this.#isRated) {
       this.#isRated = true
       await tried(user, () => rated.addMany(Array.from({ length: 9 }, (_, data) => ({ data, key: 'slow' }))))
     }
+    const page = `page of ${user.name} ${this.#edits++}`
     while (!user.isStopping()) {
       await this.#add(user, queue)
+      if (user.random.chance(0.5)) await tried(user, () => edits.debounce(page, this.#edits++, { delay: 20 }))
       await rest(user)
     }
     await untilEmpty(user, queue)
     await untilEmpty(user, rated)
+    await untilEmpty(user, edits)
     await worker.drain()
     await service.close()
   }
@@ -69,9 +79,29 @@ class QueueWorkload extends Workload {
     const { log } = this.stage
     const acknowledged = this.#acknowledged
     return (
+      this.#newest.violation ??
       checkQueueRules(log, { keys: new QueueKeys('work'), clockErrorMs, acknowledged, effects }) ??
       checkRate(log, new QueueKeys('rated'), rate.max, rate.perMs - clockErrorMs)
     )
+  }
+
+  /** A schema runs between a job's claim and its handler. This one sometimes freezes the worker there, beyond its lease. */
+  #freezing(user: User): StandardSchema<number> {
+    const validate = async (value: unknown) => {
+      const pauseMs = 2 * workTtlMs(this.stage.configuration) + 2_000
+      if (user.random.chance(0.01) && this.stage.strike(user, pauseMs)) await pause(user.world, 1)
+      return { value: value as number }
+    }
+    return { '~standard': { version: 1, vendor: 'simulation', validate } }
+  }
+
+  async #index(user: User, { id, data, header, fence, signal }: Delivery<number>): Promise<void> {
+    if (!signal.aborted) {
+      this.#newest.begin(`job ${id}`, fence.token, `a handler of ${user.name}`)
+      this.#newest.begin(header.debounce?.id ?? '', data, `job ${id}`)
+    }
+    await pause(user.world, user.random.between(0, 300))
+    if (user.random.chance(0.3)) throw new Error('simulated random failure of a job')
   }
 
   async #add(user: User, queue: Queue<number>): Promise<void> {
@@ -114,8 +144,9 @@ function serviceOf(user: User): QueueService {
   return new QueueService({ ...user, ttl: user.configuration.ttlMs })
 }
 
-function open(service: QueueService, name: string): Queue<number> {
+function open(service: QueueService, name: string, schema?: StandardSchema<number>): Queue<number> {
   return service.open<number>(name, {
+    schema,
     perKey: name === 'rated' ? { rate: { max: rate.max, per: rate.perMs } } : { concurrency: 1 },
     attempts: 1_000,
     backoff: { first: 20, max: 200 },

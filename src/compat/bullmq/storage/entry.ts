@@ -11,6 +11,7 @@ import {
   noteText,
 } from '../../../blocks/queues/job-record.ts'
 import type { JobsOptions } from '../job-options.ts'
+import type { OldFields } from '../migrations/old-families.ts'
 import { BullKeys } from './bull-keys.ts'
 import type { JobPlace } from './job-place.ts'
 
@@ -25,16 +26,12 @@ export type JobState =
 
 type Mutable<T> = { -readonly [Name in keyof T]: T[Name] }
 
-export interface BullFields {
+export interface BullFields extends OldFields {
   /** The storage layout version. It is absent in the legacy layout. */
   readonly layout?: 2
   readonly opts: JobsOptions
   readonly parent?: (JobPlace & { readonly family?: string }) | undefined
   readonly scheduler?: string | undefined
-  /** Legacy layout only: true if the job has children listed under `pending/`. */
-  readonly hasChildren?: true | undefined
-  /** Legacy layout only: the message with which the next worker fails the job. */
-  readonly failure?: string | undefined
 }
 
 export interface BullHeader extends JobHeader {

@@ -1,11 +1,12 @@
+import { eraseOldKeys } from '../migrations/old-families.ts'
 import type { Edit } from './edit.ts'
 import type { Entry } from './entry.ts'
 
 /** Removes a job with its logs and what it knows of its children. */
 export function erase(edit: Edit, entry: Entry): void {
-  const { id, note, bull } = entry.set({ state: 'removed' })
-  if (note.hasLogs === true || bull.layout === undefined) edit.clear(entry.keys.range('logs', id))
-  if (bull.hasChildren === true) edit.clear(entry.keys.range('pending', id))
-  if (bull.hasChildren === true || note.family !== undefined)
+  const { id, note } = entry.set({ state: 'removed' })
+  if (note.hasLogs === true) edit.clear(entry.keys.range('logs', id))
+  eraseOldKeys(edit, entry)
+  if (note.family !== undefined)
     for (const kind of ['results', 'children'] as const) edit.clear(entry.keys.range(kind, id))
 }

@@ -4,10 +4,11 @@ import { recordIn } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
 import { jsonIn } from '../../../blocks/queues/job-record.ts'
+import { isOldParent, oldPending, settleOldChild } from '../migrations/old-families.ts'
 import { BullKeys, lastName } from './bull-keys.ts'
 import type { Edit } from './edit.ts'
 import type { ChildOutcome, Entry, Family } from './entry.ts'
-import { jobKey, type JobPlace, placeOf } from './job-place.ts'
+import { jobKey, type JobPlace } from './job-place.ts'
 
 export type KeptOutcome = Exclude<ChildOutcome, 'dropped'>
 
@@ -35,9 +36,8 @@ export function adopt(edit: Edit, parent: Entry, child: Entry): void {
 export async function parentOf(edit: Edit, child: Entry): Promise<Entry | undefined> {
   const link = child.bull.parent
   const parent = link && (await edit.job(link))
-  const isOwn =
-    link?.family === undefined ? parent?.bull.hasChildren : parent?.note.family?.name === link.family
-  return isOwn === true ? parent : undefined
+  const isOwn = link?.family === undefined ? isOldParent(parent) : parent?.note.family?.name === link.family
+  return isOwn ? parent : undefined
 }
 
 /** Records the outcome of a pending child. Returns its parent if that was waiting for it. */
@@ -46,10 +46,7 @@ export async function settle(edit: Edit, child: Entry, outcome: ChildOutcome): P
   if (link === undefined || child.note.outcome !== undefined) return undefined
   const parent = await parentOf(edit, child)
   if (link.family === undefined) {
-    // The parent of an old flow may not be converted yet.
-    const key = new BullKeys(link.queue).of('pending', link.id, jobKey(child))
-    if ((await edit.read(key)) === undefined) return undefined
-    edit.write(key, undefined)
+    if (!(await settleOldChild(edit, link, child))) return undefined
   } else if (parent === undefined) return undefined
   else familyOf(edit, parent).pending -= 1
   const { note } = child.set()
@@ -153,10 +150,4 @@ export function outcomeRange({ queue, id }: JobPlace, outcome: KeptOutcome): Key
 
 function outcomeKey(parent: JobPlace, outcome: KeptOutcome, child: JobPlace): string {
   return outcomeRange(parent, outcome).key + encodeURIComponent(jobKey(child))
-}
-
-async function oldPending(edit: Edit, parent: Entry): Promise<readonly JobPlace[]> {
-  if (parent.bull.hasChildren !== true) return []
-  const { kvs } = await readWholeRange(edit.link.store, parent.keys.range('pending', parent.id))
-  return kvs.filter(({ key }) => !edit.deletes(key)).map(({ key }) => placeOf(lastName(key)))
 }

@@ -6,6 +6,7 @@ import type { Edit } from './edit.ts'
 import type { Entry } from './entry.ts'
 import { erase } from './erase.ts'
 import { passOnId } from './job-duplicates.ts'
+import { forgetOldFailure, isOldParent } from '../migrations/old-families.ts'
 import { childFailed, parentOf, pendingCount, reopen, settleAndRelease } from './job-family.ts'
 import type { JobPlace } from './job-place.ts'
 
@@ -29,7 +30,7 @@ const tracedResultCharsMax = 512 * 1024
 /** `result` is JSON. */
 export async function complete(edit: Edit, entry: Entry, result: string, isKept: boolean): Promise<void> {
   const { note, bull, id } = entry
-  if (note.family !== undefined || bull.hasChildren === true) {
+  if (note.family !== undefined || isOldParent(entry)) {
     if ((await pendingCount(edit, entry)) > 0) throw jobErrors.pendingChildren(id, 'moveToFinished')
     if (note.family?.failed) throw jobErrors.failedChild(id, 'moveToFinished')
   }
@@ -100,6 +101,6 @@ export async function retry(edit: Edit, entry: Entry, options: RetryOpts = {}): 
   const attempts = options.resetAttemptsMade ? 0 : entry.attempts
   Object.assign(note, { failure: undefined, result: undefined, processedOn: undefined })
   note.extraStarts = started - attempts
-  if (entry.bull.failure !== undefined) entry.setBody({ failure: undefined })
+  forgetOldFailure(entry)
   await reopen(edit, entry.set({ attempts }).toWaiting())
 }

@@ -1,4 +1,5 @@
 import type { KeySpan } from '../../../core/base/bytes.ts'
+import { refuseOwn } from '../../../core/contracts/own-names.ts'
 import { storedStates } from '../../../core/contracts/job-store.ts'
 import { jobErrors } from '../errors.ts'
 import { Edit } from './edit.ts'
@@ -12,6 +13,7 @@ import type { QueueData } from './queue-data.ts'
 
 /** False if the job or one of these children is active. */
 export async function removeJob(data: QueueData, id: string, withChildren: boolean): Promise<boolean> {
+  refuseOwn('queue', data.name, 'remove a job of')
   const view = new Edit(data.link)
   const root = await view.job({ queue: data.name, id })
   if (root === undefined) return true
@@ -30,6 +32,7 @@ export async function removeUnprocessedChildren(data: QueueData, id: string): Pr
 
 /** Removes a job without an event. A parent in the same queue goes with its last child. */
 export async function purge(edit: Edit, entry: Entry): Promise<void> {
+  refuseOwn('queue', entry.queue, 'purge')
   const parent = await detach(edit, entry)
   if (parent?.state !== 'blocked') return
   if (parent.queue !== entry.queue) await releaseIfReady(edit, parent)

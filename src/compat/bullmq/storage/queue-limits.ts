@@ -13,7 +13,7 @@ export interface RateLimit {
 export interface Limits {
   readonly concurrency?: number | undefined
   readonly rate?: RateLimit | undefined
-  /** Of the newest worker. `rate` overrides it. */
+  /** Of the running workers. `rate` overrides it. */
   readonly limiter?: RateLimit | undefined
 }
 

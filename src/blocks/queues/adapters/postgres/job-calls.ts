@@ -70,7 +70,11 @@ export class JobCalls {
 
   /** The value of an expression that may be repeated. */
   select(expression: string, values: readonly unknown[], options: CallOptions = {}): Promise<unknown> {
-    const text = `select ${expression} as answer`
+    return this.query(`select ${expression} as answer`, values, options)
+  }
+
+  /** The column `answer` of a statement that may be repeated. */
+  query(text: string, values: readonly unknown[], options: CallOptions = {}): Promise<unknown> {
     return this.#calls.repeat(options, (attempt) => this.#calls.run(() => ({ text, values }), attempt))
   }
 

@@ -1,6 +1,7 @@
 import {
   type JobEventBatch,
   type JobEventsOptions,
+  type JobCommand,
   type JobQuery,
   type JobStep,
   type JobStepReply,
@@ -46,6 +47,10 @@ export async function openPostgresJobs(access: PostgresAccess): Promise<SqlJobSt
   return new PostgresJobs(access, calls, id as string)
 }
 
+function setsRate(command: JobCommand): boolean {
+  return command.type === 'configure' && (command.limits?.rate ?? command.limits?.perKey?.rate) !== undefined
+}
+
 /** Jobs in tables of their own, changed by functions in the server. Start reading at `sql/running.ts`. */
 class PostgresJobs implements SqlJobStore {
   readonly atomicJobsMax = atomicJobsMax
@@ -66,7 +71,24 @@ class PostgresJobs implements SqlJobStore {
   }
 
   run(steps: readonly JobStep[], options?: CallOptions): Promise<readonly JobStepReply[]> {
-    return this.#calls.run(steps, options)
+    const run = (): Promise<readonly JobStepReply[]> => this.#calls.run(steps, options)
+    if (!steps.some(({ commands }) => commands.some(setsRate))) return run()
+    const queues = steps.flatMap(({ commands }) => commands.filter(setsRate).map(({ queue }) => queue))
+    // Without it, the new rate only applies later.
+    return this.#dateStartsBack(queues, options).then(run, run)
+  }
+
+  /** Starts are rounded up to a twentieth of their rate's window, which may be far longer than the next rate's. */
+  #dateStartsBack(queues: readonly string[], options?: CallOptions): Promise<unknown> {
+    const { schema } = this.#calls
+    const text = `with early as (delete from ${schema}.job_starts
+      where queue in (select number from ${schema}.job_queues where name = any(string_to_array($1, '/')))
+        and at_ms > extract(epoch from clock_timestamp()) * 1000 + 1 returning *
+    ), moved as (insert into ${schema}.job_starts as s (queue, at_ms, starts, lane)
+      select queue, ceil(extract(epoch from clock_timestamp()) * 1000), sum(starts), lane from early group by queue, lane
+      on conflict (lane, at_ms) do update set starts = s.starts + excluded.starts
+    ) select true as answer`
+    return this.#calls.query(text, [queues.join('/')], options)
   }
 
   async get(

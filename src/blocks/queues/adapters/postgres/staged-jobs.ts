@@ -3,14 +3,27 @@ import type { JobChange, JobToAdd } from '../../../../core/contracts/job-store.t
 import type { SqlJobEnd, SqlJobs, SqlTransaction, StagedEnd } from '../../../../core/contracts/sql-jobs.ts'
 import { joinTransaction, sqlFailureOf } from '../../../../core/contracts/sql-transaction.ts'
 import { hexOf } from '../../../../engines/postgres/command-json.ts'
+import { maxKeptIdChars } from '../../dead-letter-copy.ts'
 import type { JobCalls } from './job-calls.ts'
 import { checkedBytes } from './job-steps.ts'
 import { foreignState, staleState } from './sql/staging.ts'
 import { jobKey } from './sql/store-keys.ts'
+import { is } from './sql/tables.ts'
 import type { StagedNotices } from './staged-notices.ts'
 
 const noSuchSchema = '3F000'
 const noSuchTable = '42P01'
+
+/** The request in `$1`, with the copies of the dead letters whose ids it takes: see `dead-letter-copy.ts`. */
+const withDeadLetters = (
+  schema: string,
+): string => `(select jsonb_set(r, '{entries}', r->'entries' || coalesce((
+  select jsonb_agg(jsonb_build_object('id', concat(case when length(e->>'id') <= ${maxKeptIdChars} then e->>'id' end, '~', j.version),
+    'state', 'dead', 'key', split_part(j.lane, '/', 2), 'priority', j.priority, 'attempts', j.attempts, 'atMs', j.at_ms, 'note', j.note,
+    'body', concat('{"formerId":', e->'id', ',', substr(j.body, 2))))
+  from jsonb_array_elements(r->'entries') e, lateral (select * from ${schema}.jobs
+    where name = (select number from ${schema}.job_queues where name = r->>'queue') || '/' || (e->>'id') offset 0) j
+  where j.state = ${is.dead}), '[]')) from (select $1::text::jsonb) given(r))`
 
 /** See `sql/staging.ts`. Errors of the database pass unchanged, so the user's retry of a serialization failure still works. */
 export class StagedJobs implements SqlJobs {
@@ -75,7 +88,8 @@ export class StagedJobs implements SqlJobs {
     checkedBytes(queue, entries)
     const { json, schema, hasOffers } = this.#calls
     const request = json.stringify({ store: this.#store, queue, entries, announces: hasOffers || undefined })
-    const staging = `concat(${schema}.stage_jobs($1::text::jsonb), '/', pg_current_xact_id())`
+    const hasOwnIds = entries.some((entry) => 'uniqueForMs' in entry && entry.uniqueForMs !== undefined)
+    const staging = `concat(${schema}.stage_jobs(${hasOwnIds ? withDeadLetters(schema) : '$1::text::jsonb'}), '/', pg_current_xact_id())`
     const [reply = '', writer = ''] = (await this.#select(transaction, staging, request)).split('/')
     if (hasOffers) this.#notices.add({ writer, queue, ended })
     return reply

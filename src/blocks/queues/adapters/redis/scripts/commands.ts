@@ -206,7 +206,10 @@ function commands.configure(q, command)
     head[name], q.isChanged, q.mayHaveWork = value, true, true
     return true
   end
-  if set('limits', command.limits) then q.limits, head.limitsVersion = cjson.decode(head.limits), head.limitsVersion + 1 end
+  if set('limits', command.limits) then
+    q.limits, head.limitsVersion = cjson.decode(head.limits), head.limitsVersion + 1
+    freeAt(head.starts, q.limits.rate)
+  end
   set('isPaused', command.isPaused)
   set('heldUntil', command.holdMs and (command.holdMs > 0 and wholeMs(now + command.holdMs) or 0))
   if command.holdMs == 0 and head.starts[2] then set('starts', { head.starts[1] }) end

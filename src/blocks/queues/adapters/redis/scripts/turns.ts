@@ -3,6 +3,8 @@ export const rates = String.raw`
 -- When the next start is allowed.
 local function freeAt(starts, rate)
   if not rate then return now end
+  -- An earlier, longer window may have rounded a start far into the future.
+  for i = 2, #starts, 2 do starts[i] = math.min(starts[i], now + rate.perMs / 20) end
   while starts[2] and starts[2] + rate.perMs <= now do
     table.remove(starts, 2)
     table.remove(starts, 2)
