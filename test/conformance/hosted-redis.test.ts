@@ -87,7 +87,7 @@ describe.skipIf(redisUnavailable() !== undefined)('a server that refuses INFO in
   test('serves a cache, also after FLUSHALL', async () => {
     await using althing = await open(hosted.url)
     await hosted.server.command('flushall')
-    await althing.store.put('a', 1)
+    await althing.raw.txn({ then: [{ op: 'put', key: 'a', value: Buffer.from('1') }] })
     const cache = althing.caches.open('prices')
     await cache.set('lamp', 30)
     expect(await cache.get('lamp')).toBe(30)

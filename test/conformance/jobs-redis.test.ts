@@ -15,6 +15,8 @@ import { TcpProxy } from '../engines/servers/tcp-proxy.ts'
 import { waitFor } from '../levels/wait-for.ts'
 import { hourMs, idsOf, Scene } from './jobs/scene.ts'
 
+const accept = ['linearizable', 'lease-survives-failover', 'fencing'] as const
+
 const rights =
   '~{althing}:* &{althing}:* +@read +@write +@scripting +@connection +@pubsub +info +time +config|get'
 
@@ -24,7 +26,7 @@ async function start() {
   const logged: string[] = []
   const world = createNodeWorld({ dataFolder: '.', logger: { log: (_, text) => void logged.push(text) } })
   const store = await openRedisStore(world, { url: `redis://app:secret@${server.address}` })
-  const althing = new Althing(store, world)
+  const althing = new Althing(store, world, { accept })
   onTestFinished(() => althing.close().finally(() => server.stop()))
   const figure = async (name: string) =>
     Number(new RegExp(`\n${name}:(\\d+)`).exec(String(await server.command('info')))?.[1])
@@ -32,7 +34,7 @@ async function start() {
 }
 
 describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
-  test('run on default settings with a warning, and go on when all data are lost; locks refuse', async () => {
+  test('run on default settings with accept and a warning, and go on when all data are lost', async () => {
     const { server, althing, logged } = await start()
     const queue = althing.queues.open<number>('mails')
     const done: number[] = []
@@ -42,8 +44,7 @@ describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
     await server.command('flushall')
     await queue.add(2)
     await waitFor(() => expect(done).toContain(2))
-    expect(logged.filter((text) => text.includes('may lose work'))).toHaveLength(1)
-    expect(() => althing.locks).toThrow(expect.objectContaining({ code: 'missing-guarantee' }))
+    expect(logged.filter((text) => text.includes('allowed by the accept option'))).toHaveLength(1)
   })
 
   test('a job that is active again after a restart from a snapshot runs again', {
@@ -168,7 +169,9 @@ describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
     const server = await RedisServer.start({})
     const proxy = await TcpProxy.start(server.address)
     const world = createNodeWorld({ dataFolder: '.', logger: { log: () => {} } })
-    const althing = new Althing(await openRedisStore(world, { url: `redis://${proxy.address}` }), world)
+    const althing = new Althing(await openRedisStore(world, { url: `redis://${proxy.address}` }), world, {
+      accept,
+    })
     onTestFinished(() => althing.close().finally(() => Promise.all([proxy.close(), server.stop()])))
     const queue = althing.queues.open<string>('mails', { results: { max: 0 } })
     const done: [string, number][] = []
@@ -223,7 +226,9 @@ describe.skipIf(redisUnavailable() !== undefined)('queues on Redis', () => {
     for (const [key, hex] of Object.entries<string>(JSON.parse(readFileSync(sample, 'utf8'))))
       await server.command('eval', restore, '1', key, hex)
     const world = createNodeWorld({ dataFolder: '.', logger: { log: () => {} } })
-    const althing = new Althing(await openRedisStore(world, { url: `redis://${server.address}` }), world)
+    const althing = new Althing(await openRedisStore(world, { url: `redis://${server.address}` }), world, {
+      accept,
+    })
     onTestFinished(() => althing.close())
     const queue = althing.queues.open<number>('mails')
     await queue.add(4)

@@ -18,7 +18,7 @@ describe.skipIf((postgresUnavailable() ?? redisUnavailable()) !== undefined)('a 
   afterAll(() => postgres.stop().then(removeScratchFolders))
 
   const connect = (name: string, options: OpenOptions) =>
-    open(postgres.url.replace(/\w+$/, name), { ...options, timeout: '1m' })
+    open(postgres.url.replace(/\w+$/, name), { ...options, timeout: '1m', accept: ['durable'] })
 
   async function database(template = 'template1'): Promise<string> {
     await postgres.query(`create database d${++count} template ${template}`)

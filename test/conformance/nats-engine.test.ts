@@ -244,9 +244,10 @@ describe.skipIf(natsUnavailable() !== undefined)('the engine of NATS', () => {
     })
     expect(() => refusing.locks).toThrow(refusal)
     expect(() => refusing.elections).toThrow(refusal)
-    await refusing.store.put('a', 1)
+    await expect(refusing.store.put('a', 1)).rejects.toMatchObject({ details: { missing: ['durable'] } })
     await refusing.close()
     const accepting = await open(place, { world, accept: ['fencing'] })
+    await accepting.store.put('a', 1)
     const lock = await accepting.locks.acquire('one', { ttl: '1m' })
     await lock.release()
     await accepting.close()
@@ -298,7 +299,7 @@ describe.skipIf(natsUnavailable() !== undefined || !hasOpenssl)('NATS over TLS',
     const url = `nats://${servers.addresses[0]}`
     try {
       const own = { caFile: authority.caFile, ...authority.issue('client') }
-      const program = await open(url, { world, tls: own })
+      const program = await open(url, { world, tls: own, accept: ['durable'] })
       await program.store.put('a', 'x')
       expect((await program.store.get('a'))?.value).toBe('x')
       await program.close()

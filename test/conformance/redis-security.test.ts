@@ -146,6 +146,8 @@ describe.skipIf(redisUnavailable())('althing/bullmq connects', () => {
 
   /** A job that is added by URL reaches a worker with each connection. */
   async function expectSameQueue(url: string, ...connections: ConnectionOptions[]): Promise<void> {
+    vi.stubEnv('ALTHING_ACCEPT', 'linearizable,lease-survives-failover,fencing')
+    onTestFinished(() => void vi.unstubAllEnvs())
     await using queue = new Queue('mail', { connection: url })
     for (const connection of connections) {
       await using _ = new Worker('mail', async () => {}, { connection })

@@ -169,7 +169,16 @@ describe.skipIf(redisUnavailable() !== undefined)("an application's Redis", () =
       expect(admitted).toBe(expected)
       await expect.poll(() => limit.take('ada').then(warnings)).toMatch(/shared rate limit.*maxmemory/)
       await server.command('config', 'set', 'maxmemory', '0')
-      await expect.poll(async () => (await limit.take('ada')).waitMs === 0, { interval: 5 }).toBe(!failOpen)
+      // Another process finds the limit spent only if this one counts in the store again.
+      await using other = await open(server.url, { world })
+      const seen = other.resilience.limit('api', { calls: 100, every: '1d', shared: true, failOpen })
+      let clients = 0
+      const spendAndAsk = async () => {
+        const client = `client-${clients++}`
+        await Promise.all(Array.from({ length: 100 }, () => limit.take(client)))
+        return (await seen.take(client)).waitMs
+      }
+      await expect.poll(spendAndAsk).toBeGreaterThan(0)
     },
   )
 

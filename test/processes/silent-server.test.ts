@@ -12,7 +12,7 @@ import { packageFolder } from './support/package-folder.ts'
 const program = `
   import { once } from 'node:events'
   import { open } from 'althing'
-  const althing = await open(process.argv[1], { timeout: '10s' })
+  const althing = await open(process.argv[1], { timeout: '10s', accept: ['durable'] })
   await Promise.all(['a', 'b', 'c'].map((key) => althing.store.put(key, key)))
   console.log('ready')
   await once(process.stdin.resume(), 'end')

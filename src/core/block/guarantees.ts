@@ -29,12 +29,14 @@ export const guarantees = Object.keys(holds) as readonly Guarantee[]
 export interface Requirements {
   readonly recipe: string
   readonly needs: readonly Guarantee[]
+  /** Accepting this one accepts all its needs, because an engine lacks them for the same reason. */
+  readonly waivedBy?: Guarantee
   /** An optional engine feature that the block cannot run without. */
   readonly uses?: 'openLog' | 'openBlobs' | 'openShards'
 }
 
 /** For writing the user's own keys. */
-export const keyRequirements: Requirements = { recipe: 'store', needs: ['durable'] }
+export const keyRequirements: Requirements = { recipe: 'store', needs: ['durable'], waivedBy: 'fencing' }
 
 /** Returns the required guarantees that an engine with these capabilities lacks. */
 export function missingGuarantees(
@@ -60,7 +62,9 @@ export function assertGuarantees(
 ): void {
   store.control?.whenOpen?.((opened) => assertGuarantees(opened, requirements, options))
   const lacking = missingGuarantees(store.capabilities, requirements)
-  const missing = lacking.filter((need) => !new Set(options.accept ?? acceptedByEnvironment()).has(need))
+  const accepts = (name?: Guarantee): boolean =>
+    new Set<unknown>(options.accept ?? acceptedByEnvironment()).has(name)
+  const missing = lacking.filter((need) => !accepts(need) && !accepts(requirements.waivedBy))
   if (missing.length === 0 || isBestEffort(store.capabilities, requirements.recipe))
     return requirements.needs.includes('fencing') ? store.control?.protectTokens?.() : undefined
   const names = missing.map((name) => `'${name}'`).join(', ')
