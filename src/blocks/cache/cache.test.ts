@@ -320,6 +320,20 @@ test('what is saved later survives the process that wrote it, and is read meanwh
     expect(await stock.get('apples')).toBe(2)
   }))
 
+test("a process gets the results of its own function from others, and not another function's", () =>
+  withBed(async (app) => {
+    const things = () => new CacheService(app).open<string>('things')
+    const findUser = (id: number) => `user ${id}`
+    const findOrder = (id: number) => `order ${id}`
+    expect(await things().wrap(findUser)(7)).toBe('user 7')
+    const same = things()
+    expect([await same.wrap(findUser)(7), same.statistics.loads]).toEqual(['user 7', 0])
+    const other = things()
+    expect(await other.get('[7]')).toBe('user 7')
+    expect(await other.wrap(findOrder)(7)).toBe('order 7')
+    expect(await other.delete('[7]')).toBe(true)
+  }))
+
 test('wraps a function, and warms many keys', () =>
   withBed(async (app) => {
     const calls: string[] = []

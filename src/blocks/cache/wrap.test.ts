@@ -7,7 +7,6 @@ import { keyOfArguments } from './key-of-arguments.ts'
 const opened = (app: App) => new CacheService(app).open<string>('things')
 const finderOf = (table: string) => (id: number) => `${table} ${id}`
 const findUser = (id: number) => `user ${id}`
-const findOrder = (id: number) => `order ${id}`
 
 test('a cache wraps one function without a key, and any number with one', () =>
   withBed(async (app) => {
@@ -17,17 +16,6 @@ test('a cache wraps one function without a key, and any number with one', () =>
     expect(cache.statistics.loads).toBe(1)
     expect(() => cache.wrap(finderOf('order'))).toThrow(expect.objectContaining({ code: 'conflict' }))
     expect(await cache.wrap(finderOf('order'), { key: (id) => `order ${id}` })(7)).toBe('order 7')
-  }))
-
-test("a process gets the results of its own function from others, and not another function's", () =>
-  withBed(async (app) => {
-    expect(await opened(app).wrap(findUser)(7)).toBe('user 7')
-    const same = opened(app)
-    expect([await same.wrap(findUser)(7), same.statistics.loads]).toEqual(['user 7', 0])
-    const other = opened(app)
-    expect(await other.get('[7]')).toBe('user 7')
-    expect(await other.wrap(findOrder)(7)).toBe('order 7')
-    expect(await other.delete('[7]')).toBe(true)
   }))
 
 test('two functions with the same code do not share results through two handles of one cache', () =>
