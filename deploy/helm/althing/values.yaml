@@ -17,7 +17,8 @@ security:
   # Or a Secret with ca.crt, tls.crt and tls.key, for *.NAME-nodes.NAMESPACE.svc.cluster.local.
   certificates: ""
 
-# The API, the console and the metrics. By default only the pod itself and `kubectl port-forward` reach them.
+# The API, the console and the metrics. By default only the pod itself and `kubectl port-forward` reach them,
+# and the console needs the token in the node's file console.token until access control is on.
 # With security.certificates or one of these two, other pods do.
 http:
   # A Secret with tls.crt and tls.key.
