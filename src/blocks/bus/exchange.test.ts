@@ -140,3 +140,12 @@ test('a headers exchange refuses null as a rule', () =>
       message: expect.stringContaining('rule'),
     })
   }))
+
+test('an exchange refuses a SQL transaction, which it cannot join', () =>
+  withBed(async (app) => {
+    const orders = open(app).exchange('orders', { kind: 'fanout' })
+    await orders.bind('mails')
+    const failure = await failureOf(orders.publish('placed', 1, { transaction: {} } as object))
+    expect(failure).toMatchObject({ code: 'invalid-argument', details: { field: 'transaction' } })
+    expect(await inQueues(app, 'mails')).toEqual([[]])
+  }))

@@ -1,5 +1,5 @@
 import { callOptions, checkOptionNames } from '../../core/contracts/call-options.ts'
-import { warnOfIgnoredOption } from '../../core/contracts/known-options.ts'
+import { refuseOption } from '../../core/contracts/known-options.ts'
 import { oneOf } from '../../core/contracts/one-of.ts'
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
 import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
@@ -103,7 +103,7 @@ export class Exchange {
   async publish(subject: string, data: unknown, options: RouteOptions = {}): Promise<Routed> {
     checkOptionNames(options, jobOptionNames)
     const { headers = {}, signal, timeoutMs, fence } = options
-    warnOfIgnoredOption('exchange.publish', options)
+    refuseOption('exchange.publish', options)
     wordsOf('subject', subject, false)
     checkedHeaders('headers', headers)
     const key = exchangeKey(this.name)

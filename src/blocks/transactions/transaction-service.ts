@@ -219,10 +219,12 @@ export class TransactionService extends WorkflowService {
     }
     const owners = new OutboxOwners(store, world, name)
     const startRelay: Outbox<Connection>['relay'] = (given = {}) => {
-      assertKnownOptions(given, ['to', 'attempts', 'backoff', 'every'])
-      const relay = new Relay(table, owners, given.to ?? toQueues, given)
+      assertKnownOptions(given, ['to', 'attempts', 'backoff', 'every', 'timeout'])
+      const relay = new Relay({ store, table, owners, sink: given.to ?? toQueues }, given)
       return this[engine].inBackground((signal) =>
-        holdRole(role, signal, (hold) => withAnySignal([signal, hold.lost], (ended) => relay.run(ended))),
+        holdRole(role, signal, (hold) =>
+          withAnySignal([signal, hold.lost], (ended) => relay.run(ended, () => hold.isHeld)),
+        ),
       )
     }
     return new Outbox(await table.qualified(), startRelay, owners)

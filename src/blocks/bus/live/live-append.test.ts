@@ -11,6 +11,7 @@ import {
 } from '../../../core/block/test-bed.test-support.ts'
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import type { Store } from '../../../core/contracts/store.ts'
+import { reject } from '../../../core/retries/retry-errors.ts'
 import { Althing } from '../../althing.ts'
 import { BusService } from '../bus.ts'
 import { livePrefix } from '../bus-keys.ts'
@@ -216,7 +217,7 @@ test('a restarted workflow reopens the stream that its rollback ended', async ()
         compensate: () => live.end({ error: 'stopped' }),
       })
       await saga.step('answer', (step) => add(live, step, `run ${++runs}`))
-      if (runs === 1) throw new Error('the model is down')
+      if (runs === 1) throw reject('the model is down')
     })
     await expect(turn.run(null, { id: '1' })).rejects.toThrow('the model is down')
     await turn.restart('1')

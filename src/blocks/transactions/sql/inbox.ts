@@ -1,7 +1,7 @@
 import { checkOptionNames } from '../../../core/contracts/call-options.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
-import { warnOfIgnoredOption } from '../../../core/contracts/known-options.ts'
+import { refuseOption } from '../../../core/contracts/known-options.ts'
 import type { SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
 import { digestOf } from '../../../core/block/digest.ts'
 import { checkedKey } from '../../../core/block/idempotency-key.ts'
@@ -65,8 +65,7 @@ export class Inbox<Connection> {
       return isNew
     }
     if (transaction === undefined) return await table.withRow(note, work, settings)
-    for (const name of ['isolation', 'signal'])
-      warnOfIgnoredOption('inbox.once in your transaction', options, name)
+    for (const name of ['isolation', 'signal']) refuseOption('inbox.once in your transaction', options, name)
     const connection = table.joined(transaction, 'transaction')
     // Not awaited: the caller may hold the pool's last connection.
     table

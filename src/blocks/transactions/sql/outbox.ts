@@ -9,7 +9,7 @@ import type { SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
 import { checkedName, randomId } from '../../../core/block/names.ts'
 import { currentTraceparent } from '../../../core/messages/message.ts'
 import { digestOf } from '../../../core/block/digest.ts'
-import { type OutboxOwners, tagColumn, withoutTags } from './outbox-owners.ts'
+import type { OutboxOwners } from './outbox-owners.ts'
 import { failureIn, type OutboxMessage, type OutboxRow, type RelayOptions } from './relay.ts'
 import { neverMs, type SqlTable } from '../../workflows/sql/sql-table.ts'
 import type { StoredError } from '../../../core/retries/stored-error.ts'
@@ -87,7 +87,7 @@ export class Outbox<Connection> {
     const lastOf = new WeakMap<object, number>()
     const page = async (after = 0): Promise<readonly DeadLetter[]> => {
       const { rows } = await this.#table.alone<OutboxRow>(
-        `select seq, message, error from TABLE where due_ms = ? and seq > ? and ${await this.#isOwn()} order by seq limit ${pageSize}`,
+        `select seq, message, error from TABLE where due_ms = ? and seq > ? and ${this.#owners.isOwn} order by seq limit ${pageSize}`,
         neverMs,
         after,
       )
@@ -113,7 +113,7 @@ export class Outbox<Connection> {
 
   /** Sends all dead letters again, and returns their number. */
   async retry(): Promise<number> {
-    const sql = `update TABLE set due_ms = 0, failures = 0 where due_ms = ? and ${await this.#isOwn()}`
+    const sql = `update TABLE set due_ms = 0, failures = 0 where due_ms = ? and ${this.#owners.isOwn}`
     return (await this.#table.alone(sql, neverMs)).changed
   }
 
@@ -121,12 +121,5 @@ export class Outbox<Connection> {
   async dropDeadLetter(id: string): Promise<boolean> {
     const sql = 'delete from TABLE where due_ms = ? and id = ?'
     return (await this.#table.alone(sql, neverMs, checkedName('id', id))).changed > 0
-  }
-
-  /** A SQL condition that excludes the parked messages of other outboxes. */
-  async #isOwn(): Promise<string> {
-    const sql = `select distinct ${tagColumn} as tag from TABLE where due_ms = ? and ${tagColumn} like 'outbox:%'`
-    const { rows } = await this.#table.alone<{ tag: string }>(sql, neverMs)
-    return withoutTags(await this.#owners.relayedByOthers(rows.map(({ tag }) => tag)))
   }
 }

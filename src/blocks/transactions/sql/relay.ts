@@ -2,11 +2,11 @@ import type { Duration } from '../../../core/base/duration.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { grouped } from '../../../core/base/grouped.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
-import { noteFailure, reportFailure } from '../../../core/contracts/background-failure.ts'
+import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
-import { pause } from '../../../core/contracts/waiting.ts'
+import { pause, settledWithin, untilAborted } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import { judgeFailure, responseError, wishFor } from '../../../core/retries/judge-failure.ts'
 import {
@@ -16,8 +16,11 @@ import {
   type RetryPolicy,
 } from '../../../core/retries/retry-policy.ts'
 import { failureText } from '../../../core/base/failure-text.ts'
+import { nameWhenSlow } from '../../../core/block/stuck-work.ts'
+import type { Store } from '../../../core/contracts/store.ts'
 import { withinTime } from '../../../core/block/within-time.ts'
-import { type OutboxOwners, tagColumn, withoutTags } from './outbox-owners.ts'
+import type { OutboxOwners } from './outbox-owners.ts'
+import { OutboxWatch } from './outbox-watch.ts'
 import { catchUpSequence } from './outbox-sequence.ts'
 import { neverMs, type SqlTable } from '../../workflows/sql/sql-table.ts'
 import { type StoredError, storedError } from '../../../core/retries/stored-error.ts'
@@ -53,11 +56,12 @@ export interface RelayOptions {
   readonly backoff?: BackoffOption
   /** The polling interval while the table is empty. Default `'100ms'`. */
   readonly every?: Duration
+  /** Aborts a send after this time, and repeats it. A send that ignores its signal may then arrive out of order. Default: no limit. */
+  readonly timeout?: Duration
 }
 
 export interface OutboxRow {
   readonly seq: string | number
-  readonly tag: string
   readonly lane: string
   readonly message: string
   readonly failures: number
@@ -65,8 +69,8 @@ export interface OutboxRow {
 }
 
 const batchMax = 100
-const parkedEveryMs = 10_000
-const sendMs = 30_000
+/** After this time, the other keys go on without waiting for a slow send. */
+const slowMs = 1_000
 const pauses = { minMs: 1_000, maxMs: 60_000 }
 const outagePauses = { minMs: 1_000, maxMs: 10_000 }
 /** The column `error` holds the message, and then the stored error as one line of JSON. */
@@ -80,59 +84,83 @@ export function failureIn({ error }: OutboxRow): { readonly error: string; reado
   return cause === undefined ? { error } : { error: error.slice(0, at), cause }
 }
 
+export interface RelayParts<Connection> {
+  readonly store: Store
+  readonly table: SqlTable<Connection>
+  readonly owners: OutboxOwners
+  readonly sink: OutboxSink
+}
+
+/** The time in which one process has the role of the relay. */
+interface Term {
+  readonly ended: AbortSignal
+  /** Asks the clock, because after a pause `ended` has not fired yet. */
+  isHeld(): boolean
+  /** The keys that were begun, by their lanes. Each stays until it has ended and its sent rows are deleted. */
+  readonly lanes: Map<string, Lane>
+}
+
+interface Lane {
+  /** Rows that were sent, and are yet to be deleted. */
+  readonly sent: OutboxRow[]
+  isOver: boolean
+  /** The database's error, if it could not store a failed send. */
+  failure?: unknown
+}
+
 /** Sends rows and then deletes them. It keeps no position in the table, so a transaction that commits late is not passed over. */
 export class Relay<Connection> {
+  readonly #store: Store
   readonly #table: SqlTable<Connection>
   readonly #owners: OutboxOwners
   readonly #sink: OutboxSink
+  readonly #watch: OutboxWatch<Connection>
   readonly #retry: RetryPolicy
   readonly #everyMs: number
+  readonly #timeoutMs: number | undefined
   /** Consecutive batches of which nothing could be sent. */
   #failedBatches = 0
-  #lookedMs: number | undefined
 
   /** Throws `invalid-argument`. */
   constructor(
-    table: SqlTable<Connection>,
-    owners: OutboxOwners,
-    sink: OutboxSink,
-    { attempts = 5, backoff = {}, every = '100ms' }: RelayOptions,
+    { store, table, owners, sink }: RelayParts<Connection>,
+    { attempts = 5, backoff = {}, every = '100ms', timeout }: RelayOptions,
   ) {
     if (typeof sink?.send !== 'function') throw invalidArgument('to', sink, 'an object with a function send')
+    this.#store = store
     this.#table = table.withTimeout()
     this.#owners = owners
     this.#sink = sink
+    this.#watch = new OutboxWatch(this.#table, owners)
     this.#retry = {
       attempts: wholeNumber('attempts', attempts, 1, 1e6),
       backoff: backoffRange(backoff, pauses),
     }
     this.#everyMs = durationArgument('every', every, 1)
+    this.#timeoutMs = timeout === undefined ? undefined : durationArgument('timeout', timeout, 1)
   }
 
   /** Rejects when the database fails, so that another instance may take the role. */
-  async run(ended: AbortSignal): Promise<void> {
+  async run(ended: AbortSignal, isHeld: () => boolean): Promise<void> {
     const table = this.#table
     const over = sharedAbortController()
     ended.addEventListener('abort', () => over.abort(), { once: true })
+    const term: Term = { ended: over.signal, isHeld, lanes: new Map() }
     try {
       await this.#owners.register(ended)
       await catchUpSequence(table)
-      while (!ended.aborted) {
-        const isOwn = withoutTags(this.#owners.skipped)
-        const due = `select seq, lane, message, failures, ${tagColumn} as tag from TABLE where ${isOwn} and lane not in (select lane from TABLE where due_ms > ? and ${isOwn} and ${this.#owners.blocking}) order by seq limit ${batchMax}`
-        const { rows } = await table.alone<OutboxRow>(due, table.inMs(0))
-        const tags = rows.map(({ tag }) => tag)
-        if (!(await this.#owners.maySend(tags, ended))) continue
-        const lanes = [...grouped(rows, ({ lane }) => lane).values()]
-        const sent = (await Promise.all(lanes.map((lane) => this.#sendInOrder(lane, over.signal)))).flat()
-        if (rows.length > 0) this.#failedBatches = sent.length === 0 ? this.#failedBatches + 1 : 0
-        await table.remove(
-          'seq',
-          sent.map(({ seq }) => seq),
+      while (!ended.aborted && isHeld()) {
+        const rows = await this.#dueRows([...term.lanes.keys()])
+        const lanes = [...grouped(rows, ({ lane }) => lane)].map(([name, own]) =>
+          this.#begin(term, name, own),
         )
-        await this.#reportParked(isOwn)
+        if (lanes.length > 0) await settledWithin(table.world, Promise.all(lanes), slowMs)
+        const sent = await this.#deleteSent(term)
+        if (rows.length > 0) this.#failedBatches = sent === 0 ? this.#failedBatches + 1 : 0
+        await this.#watch.look(ended)
         if (rows.length < batchMax) await pause(table.world, this.#everyMs, ended)
       }
+      await this.#deleteSent(term)
     } catch (error) {
       reportFailure(table.world, 'could not relay the outbox; retrying', error, { table: table.name })
       throw error
@@ -141,32 +169,67 @@ export class Relay<Connection> {
     }
   }
 
-  /** Only the application can reach this table, so `doctor` learns of it from the process's report. */
-  async #reportParked(isOwn: string): Promise<void> {
-    const { world, name } = this.#table
-    const nowMs = world.clock.monotonicMs()
-    if (nowMs - (this.#lookedMs ??= nowMs) < parkedEveryMs) return
-    this.#lookedMs = nowMs
-    const sql = `select seq from TABLE where due_ms = ? and ${isOwn} limit 1`
-    if ((await this.#table.alone(sql, neverMs)).rows.length === 0) return
-    const message = `the outbox table ${name} has parked messages: see outbox.deadLetters(), then replay or drop them`
-    noteFailure(world.logger, message, undefined, { isDeadLetter: true })
+  /** Each busy lane has a send in flight, and these count towards the batch. */
+  async #dueRows(busy: readonly string[]): Promise<readonly OutboxRow[]> {
+    if (busy.length >= batchMax) return []
+    const { isOwn } = this.#owners
+    const isFree = busy.length === 0 ? '' : ` and lane not in (${busy.map(() => '?').join(', ')})`
+    const due = `select seq, lane, message, failures from TABLE where ${isOwn} and lane not in (select lane from TABLE where due_ms > ? and ${isOwn})${isFree} order by seq limit ${batchMax - busy.length}`
+    return (await this.#table.alone<OutboxRow>(due, this.#table.inMs(0), ...busy)).rows
   }
 
-  /** The rows that were sent: it stops at the first failure. */
-  async #sendInOrder(rows: readonly OutboxRow[], ended: AbortSignal): Promise<readonly OutboxRow[]> {
-    for (const [sent, row] of rows.entries()) {
+  /** Never rejects. */
+  async #begin(term: Term, name: string, rows: readonly OutboxRow[]): Promise<void> {
+    const lane: Lane = { sent: [], isOver: false }
+    term.lanes.set(name, lane)
+    await this.#sendInOrder(rows, lane, term).catch((error: unknown) => (lane.failure = error))
+    lane.isOver = true
+  }
+
+  /** Returns the number of rows. */
+  async #deleteSent({ lanes }: Term): Promise<number> {
+    const all = [...lanes.values()]
+    for (const [name, { isOver }] of lanes) if (isOver) lanes.delete(name)
+    const failed = all.find((lane) => 'failure' in lane)
+    const numbers = all.flatMap(({ sent }) => sent.splice(0)).map(({ seq }) => seq)
+    await this.#table.remove('seq', numbers)
+    if (failed !== undefined) throw failed.failure
+    return numbers.length
+  }
+
+  /** Stops at the first failure. */
+  async #sendInOrder(rows: readonly OutboxRow[], { sent }: Lane, term: Term): Promise<void> {
+    for (const row of rows) {
+      if (term.ended.aborted || !term.isHeld()) return
       try {
-        const message = parseExactJson(row.message) as OutboxMessage
-        const send = (signal: AbortSignal): unknown => this.#sink.send(message, { signal })
-        const refused = responseError(await withinTime(this.#table.world, sendMs, ended, send))
+        const refused = responseError(await this.#send(row, term.ended))
         if (refused !== undefined) throw refused
+        sent.push(row)
       } catch (error) {
-        if (!ended.aborted) await this.#putOff(row, error)
-        return rows.slice(0, sent)
+        if (!term.ended.aborted && term.isHeld()) await this.#putOff(row, error)
+        return
       }
     }
-    return rows
+  }
+
+  /** Without a `timeout` it waits for any time: a send that is given up may still arrive after a newer one. */
+  async #send(row: OutboxRow, ended: AbortSignal): Promise<unknown> {
+    const { world } = this.#table
+    const message = parseExactJson(row.message) as OutboxMessage
+    const send = (signal: AbortSignal): unknown => this.#sink.send(message, { signal })
+    if (this.#timeoutMs !== undefined) return await withinTime(world, this.#timeoutMs, ended, send)
+    const { name } = this.#owners
+    const unname = nameWhenSlow({ store: this.#store, world }, () => ({
+      subject: `outbox ${name}`,
+      message: `the relay of the outbox '${name}' is still sending the message ${message.id}, and later messages of its key wait`,
+      advice: "check the receiver, and restart the relay's process or give relay() a timeout",
+      command: 'althing doctor',
+    }))
+    try {
+      return await untilAborted(Promise.resolve(send(ended)), ended)
+    } finally {
+      unname()
+    }
   }
 
   async #putOff(row: OutboxRow, error: unknown): Promise<void> {

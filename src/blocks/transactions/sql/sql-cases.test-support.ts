@@ -4,7 +4,11 @@ import { open } from '../../althing.ts'
 import { bankWork } from '../sim/bank.ts'
 import { expectContract } from '../commit/participant-contract.test-support.ts'
 import { reject, retryAfter } from '../index.ts'
-import type { OutboxMessage } from './relay.ts'
+import { createDeferred } from '../../../core/base/deferred.ts'
+import type { World } from '../../../core/contracts/world.ts'
+import { SqlTable } from '../../workflows/sql/sql-table.ts'
+import { OutboxOwners } from './outbox-owners.ts'
+import { type OutboxMessage, type OutboxSink, Relay } from './relay.ts'
 import type { SqlDatabase } from '../../workflows/sql/sql-database.ts'
 
 export async function opened() {
@@ -32,6 +36,55 @@ export async function booksIn<Connection>(database: SqlDatabase<Connection>) {
         )
       ).rows
       return { balance: Number(row?.['balance']), pending: Number(row?.['pending']) }
+    },
+  }
+}
+
+/** The relay of the outbox `partner`, with a clock that the test can move and a role that it can take away. */
+async function relayOn<Connection>(
+  database: SqlDatabase<Connection>,
+  table: string,
+  send: OutboxSink['send'],
+) {
+  const { transactions, raw: store, world: real } = await opened()
+  const state = { skippedMs: 0, isHeld: true, warnings: [] as string[] }
+  const longTimers = new Set<() => void>()
+  const world: World = {
+    ...real,
+    logger: { log: (level, message) => void (level === 'warn' && state.warnings.push(message)) },
+    clock: {
+      wallMs: () => real.clock.wallMs(),
+      monotonicMs: () => real.clock.monotonicMs() + state.skippedMs,
+    },
+    timers: {
+      immediate: (callback) => real.timers.immediate(callback),
+      after(delayMs, callback) {
+        if (delayMs < 30_000) return real.timers.after(delayMs, callback)
+        longTimers.add(callback)
+        return { cancel: () => void longTimers.delete(callback) }
+      },
+    },
+  }
+  const parts = { store, table: new SqlTable(world, database, table), sink: { send } }
+  const relay = new Relay({ ...parts, owners: new OutboxOwners(store, world, 'partner') }, { every: 10 })
+  const ended = new AbortController()
+  return {
+    state,
+    async add(name: string, ...all: string[]) {
+      const outbox = await transactions.outbox(name, database, { table })
+      await database.transaction(async (connection) => {
+        for (const data of all) await outbox.add(connection, { topic: 't', key: data[0], data })
+      })
+      return outbox
+    },
+    run() {
+      const running = relay.run(ended.signal, () => state.isHeld)
+      onTestFinished(() => (ended.abort(), running))
+      return running
+    },
+    skipMinutes() {
+      state.skippedMs += 600_000
+      for (const callback of [...longTimers]) callback()
     },
   }
 }
@@ -203,20 +256,72 @@ export function testSql<Connection>(databaseOf: () => SqlDatabase<Connection>) {
     expect([await mails.deadLetters(), await mails.retry()]).toEqual([[], 0])
   })
 
-  test('a relay sends stored rows without a tag, and those of an outbox without a relay', {
-    tags: 'long',
-  }, async () => {
+  test('a relay sends stored rows without a tag, and none of another outbox', async () => {
     const [{ transactions }, database] = [await opened(), databaseOf()]
-    const outbox = await transactions.outbox('worker', database, { table: 'adopting' })
-    const insert = "insert into adopting (id, lane, message, failures, due_ms) values (?, 'k', ?, 0, 0)"
+    const outbox = await transactions.outbox('worker', database, { table: 'untagged' })
+    const insert = "insert into untagged (id, lane, message, failures, due_ms) values (?, 'k', ?, 0, 0)"
     await database.transaction(async (connection) => {
-      await database.query(connection, insert, ['a', '{"id":"a","topic":"t"}'])
       await database.query(connection, insert, ['b', '{"id":"outbox:0123456789abcdef","id":"b","topic":"t"}'])
+      await database.query(connection, insert, ['a', '{"id":"a","topic":"t"}'])
     })
     const got: string[] = []
     outbox.relay({ to: { send: ({ id }) => got.push(id) } })
-    await expect.poll(() => got, { timeout: 60_000 }).toEqual(['a', 'b'])
+    await expect.poll(() => got).toEqual(['a'])
   })
+
+  test('a relay leaves the messages of an outbox whose own relay starts late, and says so', async () => {
+    const got: unknown[] = []
+    const { state, add, run, skipMinutes } = await relayOn(databaseOf(), 'late_relay', ({ data }) =>
+      got.push(data),
+    )
+    const payroll = await add('payroll', 'salary')
+    await add('partner', 'order')
+    void run()
+    await expect
+      .poll(() => (skipMinutes(), state.warnings))
+      .toContainEqual(expect.stringContaining('another outbox, which has no relay'))
+    payroll.relay({ to: { send: ({ data }) => got.push(`payroll: ${String(data)}`) } })
+    await expect.poll(() => got).toEqual(['order', 'payroll: salary'])
+  })
+
+  test('a slow send is named but never repeated, and holds up only its own key', async () => {
+    const [got, answer] = [[] as unknown[], createDeferred<void>()]
+    const send = ({ data }: OutboxMessage) => (got.push(data), data === 'a1' ? answer.promise : undefined)
+    const { state, add, run, skipMinutes } = await relayOn(databaseOf(), 'slow_send', send)
+    await add('partner', 'a1', 'a2')
+    void run()
+    await expect.poll(() => got).toEqual(['a1'])
+    await add('partner', 'b1', 'a3')
+    await expect.poll(() => got, { timeout: 20_000 }).toEqual(['a1', 'b1'])
+    skipMinutes()
+    answer.resolve()
+    await expect.poll(() => got).toEqual(['a1', 'b1', 'a2', 'a3'])
+    expect(state.warnings).toEqual([expect.stringContaining('is still sending')])
+  })
+
+  test('a relay that has lost its role sends no more of its batch', async () => {
+    const got: unknown[] = []
+    const { state, add, run } = await relayOn(databaseOf(), 'lost_role', ({ data }) => {
+      got.push(data)
+      state.isHeld = false
+    })
+    await add('partner', 'a1', 'a2')
+    await run()
+    expect(got).toEqual(['a1'])
+  })
+
+  test.each([{ isolation: 'serializable' }, { signal: AbortSignal.abort() }])(
+    "the inbox refuses %o in the caller's transaction",
+    async (options) => {
+      const [{ transactions }, database] = [await opened(), databaseOf()]
+      const [inbox, handle] = [await transactions.inbox(database), vi.fn()]
+      const call = database.transaction((transaction) =>
+        inbox.once('joined', handle, { transaction, ...options }),
+      )
+      await expect(call).rejects.toMatchObject({ code: 'invalid-argument' })
+      expect(handle).not.toHaveBeenCalled()
+    },
+  )
 
   test('the inbox has each effect once for each consumer, and forgets old ids', async () => {
     const [{ transactions }, database] = [await opened(), databaseOf()]
