@@ -23,7 +23,6 @@ async function warningsOf(use: Use, isFaked = true): Promise<string> {
 }
 
 test.each<[string, Use]>([
-  ['at', ({ queues }) => queues.open('q').add(1, { delay: 1, at: date })],
   ['afterAny', ({ queues }) => queues.open('q').add(1, { afterAny: true })],
   ['timeZone', ({ queues }) => queues.open('q').repeat('r', 1, { every: '1h', timeZone: 'UTC' })],
   ['commitEvery', ({ topics }) => topics.open('t').consume('g', { commit: 'manual', commitEvery: '1s' })],

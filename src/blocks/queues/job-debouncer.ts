@@ -102,12 +102,10 @@ async function store(link: QueueLink, key: string, request: Request): Promise<Ad
       noteOf(earlier as StoredJob).failure === undefined
     const replaced = isReplaced ? earlier : undefined
     if (replaced === undefined) await request.makeRoom()
-    const fields = fieldsOf(
-      request,
-      replaced,
-      replaced ? headerIn(replaced.body).after : mayRunAgain(earlier),
-      world.clock.wallMs(),
-    )
+    const isSkipped = owner?.after !== undefined && (earlier?.state ?? 'cancelled') === 'cancelled'
+    const last = isSkipped ? await link.get(owner.after as string, { signal, timeoutMs }) : earlier
+    const after = replaced ? headerIn(replaced.body).after : mayRunAgain(last)
+    const fields = fieldsOf(request, replaced, after, world.clock.wallMs())
     const { id } = replaced ?? request.job
     const linking = fields.state === 'blocked' ? [putJson(link.keys.of('after/due/new', id), true)] : []
     const step: JobStep = replaced
@@ -116,7 +114,7 @@ async function store(link: QueueLink, key: string, request: Request): Promise<Ad
           commands: [{ queue, type: 'add', jobs: [{ ...request.job, ...fields }] }],
           txn: {
             compare: [writtenAt(key, kv?.modRevision ?? 0)],
-            then: [putJson(key, { job: id }), ...linking],
+            then: [putJson(key, { job: id, after: after?.[0] }), ...linking],
           },
         }
     if ((await link.run(step, request.call)).refused === undefined) return { id, isNew: !replaced }

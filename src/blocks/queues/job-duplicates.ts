@@ -11,6 +11,8 @@ import type { QueueLink } from './queue-link.ts'
 
 export interface IdOwner {
   readonly job: string
+  /** The earlier debounced job that `job` waits for. It still counts if `job` is cancelled. */
+  readonly after?: string | undefined
   /** Absent: until the job has ended. */
   readonly untilMs?: number | undefined
 }
@@ -49,9 +51,19 @@ export async function sweepOwners(link: QueueLink, range: KeySpan, sparesDead = 
   const page: KeyValue[] = []
   let left = 0
   const sweep = async (kvs: readonly KeyValue[]): Promise<void> => {
-    const ids = kvs.map((kv) => keySegment('id', recordIn<IdOwner>(kv).job))
-    const jobs = await link.jobs.get(link.queue, ids)
-    const free = kvs.filter((_, i) => !isOpen(jobs[i]?.state) && !(sparesDead && jobs[i]?.state === 'dead'))
+    const owners = kvs.map((kv) => recordIn<IdOwner>(kv))
+    const ids = new Set(
+      owners.flatMap(({ job, after = job }) => [job, after].map((id) => keySegment('id', id))),
+    )
+    const jobs = await link.jobs.get(link.queue, [...ids])
+    const kept = new Set(
+      jobs.flatMap((job) =>
+        job && (isOpen(job.state) || (sparesDead && job.state === 'dead')) ? job.id : [],
+      ),
+    )
+    const isKept = ({ job, after = job }: IdOwner): boolean =>
+      [job, after].some((id) => kept.has(keySegment('id', id)))
+    const free = kvs.filter((_, i) => !isKept(owners[i] as IdOwner))
     if (free.length === 0) return
     const compare = free.map(({ key, modRevision }) => writtenAt(key, modRevision))
     const { succeeded } = await link.store.txn({ compare, then: free.map(({ key }) => deleteKey(key)) })

@@ -71,7 +71,7 @@ export function headerFrom(options: JobOptions, atMs: number): JobHeader {
       },
     )
   const { id, key, after, afterAny, attempts, backoff, maxLosses } = options
-  const { notBeforeMs, delayMs } = startTimeOf(options, atMs, 'job')
+  const { notBeforeMs, delayMs } = startTimeOf(options, atMs)
   if (after !== undefined && !Array.isArray(after as unknown))
     throw invalidArgument('after', after, 'a list of jobs or ids')
   if (afterAny && after === undefined) warnOfNoEffect(options, ['afterAny'], 'on a job without after')

@@ -49,7 +49,7 @@ export async function unknownDependencies(
   link: QueueLink,
   jobs: readonly JobOptions[],
   call: CallOptions,
-): Promise<string[]> {
+): Promise<readonly string[]> {
   const own = new Set(jobs.map(({ id }) => id))
   const wanted = jobs
     .flatMap((job) => (job.afterAny !== true && isFromUser(job) ? (job.after ?? []) : []))

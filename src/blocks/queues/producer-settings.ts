@@ -2,7 +2,9 @@ import { detached } from '../../core/base/async-context.ts'
 import { textHash } from '../../core/base/text-hash.ts'
 import { deleteKey, putJson } from '../../core/block/key-operations.ts'
 import { randomId } from '../../core/block/names.ts'
-import { isAlthingError, withOutcome } from '../../core/contracts/errors.ts'
+import { isAlthingError, refusal, withOutcome } from '../../core/contracts/errors.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
+import { untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import type { JobHeader } from './job-record.ts'
@@ -58,7 +60,17 @@ export class ProducerSettings {
   }
 
   /** Returns `undefined` if the settings apply already. Only the first call, and one after an outage, writes. */
-  state(own: OwnSettings): Promise<void> | undefined {
+  state(own: OwnSettings, { signal, timeoutMs }: CallOptions): Promise<void> | undefined {
+    const stored = this.#shared(own)
+    if (stored === undefined) return undefined
+    const limit = new WaitLimit().endWith(signal)
+    const late = () =>
+      refusal('timeout', `could not store the options of the queue ${own.link.keys.name} in time`)
+    if (timeoutMs !== undefined) limit.endAfter(own.link.world, timeoutMs, late)
+    return untilAborted(stored, limit.signal, ({ reason }) => reason).finally(() => limit.dispose())
+  }
+
+  #shared(own: OwnSettings): Promise<void> | undefined {
     if (this.#workers.has(own.key)) return undefined
     const known = this.#made.get(own.key)
     if (
@@ -67,6 +79,7 @@ export class ProducerSettings {
       own.link.world.clock.monotonicMs() < known.againAtMs
     )
       return known.stored
+    this.#withdraw(own.key)
     if (this.#made.size >= maxStatements) this.#withdraw(this.#made.keys().next().value as string)
     const made: Made = { link: own.link, stored: undefined, againAtMs: Infinity }
     this.#made.set(own.key, made)

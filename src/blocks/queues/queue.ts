@@ -14,13 +14,7 @@ import type { SqlTransaction } from '../../core/contracts/sql-jobs.ts'
 import type { CallOptions, Compare, Operation, WriteOptions } from '../../core/contracts/store.ts'
 import { limitsOf } from '../../core/contracts/store.ts'
 import { isTraced } from '../../core/contracts/tracing.ts'
-import {
-  abortedError,
-  keepingAlive,
-  pause,
-  settledWithin,
-  untilAborted,
-} from '../../core/contracts/waiting.ts'
+import { abortedError, keepingAlive, pause, settledWithin } from '../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import { isInput } from '../../core/schemas/received-data.ts'
 import type { StandardSchema } from '../../core/schemas/standard-schema.ts'
@@ -317,8 +311,7 @@ export class Queue<Payload = unknown, Result = unknown> {
   #ready(jobs: readonly JobOptions[], { signal, timeoutMs }: CallOptions): Promise<void> | undefined {
     this.#assertOpen()
     const { link, own, producers } = this.#parts
-    const stating = own && producers.state(own)
-    const stated = stating && untilAborted(stating, signal)
+    const stated = own && producers.state(own, { signal, timeoutMs })
     if (jobs.every(({ after }) => after === undefined)) return stated
     return Promise.resolve(stated).then(() => assertDependenciesKnown(link, jobs, { signal, timeoutMs }))
   }

@@ -28,6 +28,7 @@ describe('a debounced id ends with its last data', () => {
       )
       await queue.debounce('page', 'first', { delay: 50 })
       await eventually(app.world, () => expect(calls).toBe(1))
+      await queue.cancel((await queue.debounce('page', 'cancelled', { delay: 200 })).id)
       for (const edit of ['between', 'last']) {
         await queue.debounce('page', edit, { delay: 200 })
         await sleep(app.world, 100)
@@ -200,6 +201,17 @@ test.each(['transactions/reminder', 'caches/users', 'mail/endings/audit'])(
       expect(await overview.list()).toMatchObject([{ name, delayed: 1 }])
     }),
 )
+
+test('a job with both delay and at waits for the later', () =>
+  simulate(async (app) => {
+    const queue = open(app).open('reminders')
+    const nowMs = app.world.clock.wallMs()
+    queue.process(() => Math.round((app.world.clock.wallMs() - nowMs) / 1_000), { concurrency: 2 })
+    const jobs = await queue.addMany(
+      [2, 9].map((seconds) => ({ data: 0, delay: '5s', at: new Date(nowMs + seconds * 1_000) })),
+    )
+    expect(await Promise.all(jobs.map((job) => job.result()))).toEqual([5, 9])
+  }))
 
 test('repeat refuses the option id', () =>
   simulate(async (app) => {

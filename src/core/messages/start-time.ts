@@ -1,22 +1,20 @@
 import type { Duration } from '../base/duration.ts'
 import { durationArgument } from '../contracts/duration-argument.ts'
 import { invalidArgument } from '../contracts/errors.ts'
-import { warnOfNoEffect } from '../contracts/known-options.ts'
 
 interface StartTime {
   readonly notBeforeMs: number | undefined
   readonly delayMs: number | undefined
 }
 
-/** When a job or workflow may start. `delay` wins over `at`. Throws `invalid-argument`. */
+/** When a job or workflow may start. Of `delay` and `at`, the later holds. Throws `invalid-argument`. */
 export function startTimeOf(
   { delay, at }: { readonly delay?: Duration | undefined; readonly at?: Date | undefined },
   nowMs: number,
-  work: 'job' | 'workflow',
 ): StartTime {
   if (at !== undefined && !Number.isFinite(at?.getTime?.())) throw invalidArgument('at', at, 'a date')
-  if (delay === undefined) return { notBeforeMs: at?.getTime(), delayMs: undefined }
-  warnOfNoEffect({ at }, ['at'], `on a ${work} that has a delay`)
-  const delayMs = durationArgument('delay', delay)
+  const delayMs = delay === undefined ? undefined : durationArgument('delay', delay)
+  if (delayMs === undefined || (at?.getTime() ?? 0) > nowMs + delayMs)
+    return { notBeforeMs: at?.getTime(), delayMs: undefined }
   return { notBeforeMs: nowMs + delayMs, delayMs }
 }
