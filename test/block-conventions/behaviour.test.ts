@@ -76,12 +76,12 @@ describe('options', () => {
     expect((await topic.describe()).retentionMs).toBe(3_000)
   })
 
-  test("each handle's retention is compared with its topic's, with one warning", async () => {
+  test("each handle's retention is compared with its topic's, and a conflict is reported once", async () => {
     const logger = { debug() {}, info() {}, error() {}, warn: vi.fn() }
     await using althing = await open('memory:', { logger })
-    await althing.topics.open('a').publish(1)
+    await althing.topics.open('a', { retention: '7d' }).publish(1)
     for (const data of [2, 3]) await althing.topics.open('a', { retention: { time: '1d' } }).publish(data)
-    expect(JSON.stringify(logger.warn.mock.calls).match(/different settings/g)).toHaveLength(1)
+    expect(JSON.stringify(logger.warn.mock.calls).match(/conflicting options/g)).toHaveLength(1)
   })
 })
 

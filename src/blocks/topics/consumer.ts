@@ -198,13 +198,8 @@ export class Consumer<Data = unknown> implements AsyncIterable<GroupMessage<Data
 
   /** Drains this object within the shutdown's grace period. `althing.drain()` calls this for you. */
   [drainWithin](budget: ShutdownBudget): Promise<void> {
-    const { handOverMs, hasHandOverTimeout } = this.#parts.settings
     const owned = [...(this.#member?.owned.values() ?? [])]
-    const drained = this.drain()
-    // The timer then ends after the grace period, when `close()` has cut the wait short.
-    if (hasHandOverTimeout !== true && budget.leftMs < Infinity)
-      for (const each of owned) void each.leave(budget.leftMs + handOverMs)
-    return budget.wait(drained, () => [
+    return budget.wait(this.drain(), () => [
       { block: 'topics', name: this.name, ids: owned.flatMap((each) => each.unfinished ?? []) },
     ])
   }

@@ -5,7 +5,7 @@ import type { CallOptions, Compare, KeyValue, Operation, Store } from '../../cor
 import { fenceCompare } from '../../core/block/fencing.ts'
 import { deleteKey, putJson, readKeys, recordIn, writtenAt } from '../../core/block/key-operations.ts'
 import type { Anchor } from './anchor.ts'
-import type { GroupKeys, OffsetRecord } from './topic-keys.ts'
+import type { Begun, GroupKeys, OffsetRecord } from './topic-keys.ts'
 import type { Changes } from './transaction-draft.ts'
 import type { Transactions } from './transactions.ts'
 
@@ -56,6 +56,10 @@ export class GroupOffset {
     return this.#stored.anchor
   }
 
+  get begun(): Begun | undefined {
+    return this.#stored.begun
+  }
+
   /** Before reading. Where the group uses the log's own transactions, this fences the former owner there and learns its offset. */
   async takeOver(call: CallOptions): Promise<void> {
     const { log, keys, of } = this.#parts
@@ -69,8 +73,9 @@ export class GroupOffset {
     return this.#writes.run(async () => {
       const wanted = offset()
       const anchor = this.finished !== undefined && this.finished[0] < wanted ? this.finished : this.anchor
+      const begun = (this.begun?.offset ?? -1) < wanted ? undefined : this.begun
       while (wanted > this.#stored.offset)
-        await this.#tryWrite({ ...this.#stored, offset: wanted, anchor }, call)
+        await this.#tryWrite({ ...this.#stored, offset: wanted, anchor, begun }, call)
     })
   }
 
@@ -79,6 +84,13 @@ export class GroupOffset {
     const moved = past && { offset: past[0] + 1, anchor: past }
     return this.#writes.run(async () => {
       while (!(await this.#tryWrite({ ...this.#stored, ...moved }, call, then)));
+    })
+  }
+
+  noteBegun(begun: Begun | undefined, call: CallOptions): Promise<void> {
+    return this.#writes.run(async () => {
+      if ((begun ?? this.begun) !== undefined)
+        while (!(await this.#tryWrite({ ...this.#stored, begun }, call)));
     })
   }
 

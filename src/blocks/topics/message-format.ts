@@ -1,5 +1,5 @@
 import { parseExactJson } from '../../core/base/exact-json.ts'
-import { textFromBytes } from '../../core/base/bytes.ts'
+import { equalBytes, textFromBytes } from '../../core/base/bytes.ts'
 import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { logLimits, type NewRecord, type TopicSettings } from '../../core/contracts/log.ts'
@@ -7,6 +7,7 @@ import { recordBytes } from '../../core/contracts/log-arguments.ts'
 import { isTraced } from '../../core/contracts/tracing.ts'
 import { valueJson, parseSharedJson, valueDialects } from '../../core/contracts/values.ts'
 import type { World } from '../../core/contracts/world.ts'
+import { checkReceived, isInput } from '../../core/schemas/received-data.ts'
 import type { Codec } from '../../core/store/codecs.ts'
 import { currentTraceparent } from '../../core/messages/message.ts'
 import { acceptedData } from '../../core/messages/types/checked-data.ts'
@@ -28,6 +29,9 @@ export type Soon<T> = T | Promise<T>
 export function allSoon<T>(values: readonly Soon<T>[]): Soon<readonly T[]> {
   return values.some((value) => value instanceof Promise) ? Promise.all(values) : (values as readonly T[])
 }
+
+/** Marks the output of a schema that would change or refuse it, if a reader applied it again. */
+const convertedHeader = 'althing-converted'
 
 const loneSurrogate = /\p{Surrogate}/u
 
@@ -81,22 +85,25 @@ export class MessageFormat<Data> {
   }
 
   /** Decodes a value. The result is wrapped, because the data itself may be a promise. */
-  decode(value: Uint8Array | undefined): Soon<{ readonly data: Data }> {
+  decode(value: Uint8Array | undefined, headers?: NewRecord['headers']): Soon<{ readonly data: Data }> {
     if (value === undefined) return { data: undefined as Data }
-    return this.#decodeWith(value, this.#codec, this.#withoutDates)
+    return this.#decodeWith(value, headers?.[convertedHeader] !== undefined, this.#codec, this.#withoutDates)
   }
 
   #decodeWith(
     value: Uint8Array,
+    isConverted: boolean,
     codec: Codec<unknown>,
     fallback?: Codec<unknown>,
   ): Soon<{ readonly data: Data }> {
+    const { schema } = this.#options
     const data = codec.decode(value) as Data
-    const result = this.#options.schema?.['~standard'].validate(data)
+    const result =
+      schema && (isConverted ? checkReceived(schema, data, false) : schema['~standard'].validate(data))
     if (result === undefined) return { data }
     const accept = (checked: Awaited<typeof result>): Soon<{ readonly data: Data }> =>
       checked.issues !== undefined && fallback !== undefined
-        ? this.#decodeWith(value, fallback)
+        ? this.#decodeWith(value, isConverted, fallback)
         : { data: acceptedData(checked) }
     return result instanceof Promise ? result.then(accept) : accept(result)
   }
@@ -114,8 +121,22 @@ export class MessageFormat<Data> {
     return checkedPartition("the partitioner's result", chosen, topic)
   }
 
-  #checked(message: NewTopicMessage<Data>, data: Data): Outgoing {
-    return outgoing({ ...message, data }, this.#bytesOf(data))
+  #checked(message: NewTopicMessage<Data>, data: Data): Soon<Outgoing> {
+    const bytes = this.#bytesOf(data)
+    const stored = (isKept: boolean): Outgoing => outgoing({ ...message, data }, bytes, !isKept)
+    const isKept = isInput(message.data, data) || this.#readsBack(bytes)
+    return isKept instanceof Promise ? isKept.then(stored) : stored(isKept)
+  }
+
+  /** Whether a reader with this schema gets the value that was stored. */
+  #readsBack(bytes: Uint8Array): Soon<boolean> {
+    const isSame = ({ data }: { readonly data: Data }): boolean => equalBytes(this.#bytesOf(data), bytes)
+    try {
+      const read = this.decode(bytes)
+      return read instanceof Promise ? read.then(isSame).catch(() => false) : isSame(read)
+    } catch {
+      return false
+    }
   }
 
   #bytesOf(data: Data): Uint8Array {
@@ -125,11 +146,17 @@ export class MessageFormat<Data> {
   }
 }
 
-export function outgoing(message: NewTopicMessage<unknown>, value: Uint8Array | undefined): Outgoing {
+export function outgoing(
+  message: NewTopicMessage<unknown>,
+  value: Uint8Array | undefined,
+  isConverted = false,
+): Outgoing {
   const { key } = message
   if (key !== undefined && (typeof key !== 'string' || loneSurrogate.test(key)))
     throw invalidArgument('key', key, 'well-formed text')
-  const record = { key: key === undefined ? undefined : keyToBytes(key), value, headers: headersOf(message) }
+  const given = headersOf(message)
+  const headers = isConverted ? { ...given, [convertedHeader]: '1' } : given
+  const record = { key: key === undefined ? undefined : keyToBytes(key), value, headers }
   const bytes = recordBytes(record)
   if (bytes <= logLimits.batchBytesMax) return { record, bytes, message }
   const text = `the message has ${bytes} bytes, but may have at most ${logLimits.batchBytesMax}`
@@ -142,5 +169,7 @@ function headersOf({ headers }: NewTopicMessage<unknown>): NewRecord['headers'] 
   const isObject = Object.prototype.toString.call(headers) === '[object Object]'
   if (!isObject || !Object.values(headers).every((text) => typeof text === 'string'))
     throw invalidArgument('headers', headers, 'an object with string values')
-  return traceparent === undefined ? { ...headers } : { traceparent, ...headers }
+  // A handler may pass on the headers of another message.
+  const { [convertedHeader]: _, ...own } = headers
+  return traceparent === undefined ? own : { traceparent, ...own }
 }

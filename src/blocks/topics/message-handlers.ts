@@ -1,5 +1,6 @@
 import { detached } from '../../core/base/async-context.ts'
 import { failureText } from '../../core/base/failure-text.ts'
+import { crashReason, maxCrashes } from '../../core/block/interrupted-work.ts'
 import { deleteKey, recordIn } from '../../core/block/key-operations.ts'
 import { followRange, type RangeState } from '../../core/block/range-follower.ts'
 import { commandLine } from '../../core/block/stuck-work.ts'
@@ -36,6 +37,8 @@ export interface HandlerParts<Data> {
 
 /** Buffered messages need no input, so a busy loop would keep timers and sockets waiting. */
 const yieldEveryMs = 20
+/** After a crash, so many messages are noted one by one, to find the one that may have caused it. */
+const notedAfterCrash = 1_000
 
 /** Calls the handler of `topic.process`. Each partition has its own loop, so a retry holds up no other. */
 export class MessageHandlers<Data> {
@@ -44,6 +47,8 @@ export class MessageHandlers<Data> {
   readonly #refusals: RefusalLog
   readonly #owned = new Map<number, Owned>()
   readonly #busy = new WeakSet<Owned>()
+  /** How many more messages are noted in the store before they begin. Usually only a tenure's first is. */
+  readonly #toNote = new WeakMap<Owned, number>()
   /** By partition, then by key. */
   readonly #replays = new Map<number, Map<string, KeyValue>>()
 
@@ -95,7 +100,8 @@ export class MessageHandlers<Data> {
 
   async #handleNext(owned: Owned): Promise<boolean> {
     const message = owned.take()
-    const failure = await this.#attempts(owned, message)
+    const isNoted = (this.#toNote.get(owned) ?? 1) > 0
+    const failure = await (isNoted ? this.#notedAttempts(owned, message) : this.#attempts(owned, message))
     if (typeof failure === 'boolean') return failure
     return await owned.write([this.#letters.put(message, failure)], message)
   }
@@ -122,13 +128,40 @@ export class MessageHandlers<Data> {
             atMs: record.atMs,
             error: 'the message was too large to copy, and the topic no longer has it',
           }
-        : await this.#attempts(owned, message)
-    if (failure === false) return false
+        : await this.#notedAttempts(owned, message)
+    if (failure === false || !(await owned.noteBegun(undefined))) return false
     const replays = this.#replays.get(partition)
     if (replays?.get(kv.key) === kv) replays.delete(kv.key)
     if (failure === true) return await owned.write([deleteKey(kv.key)])
     const dead = this.#letters.put(message ?? stored, failure, message !== undefined)
     return await owned.write([deleteKey(kv.key), dead])
+  }
+
+  /** As {@link #attempts}, but a message that keeps killing its process fails for good. */
+  async #notedAttempts(owned: Owned, message: RawMessage): Promise<Failure | boolean> {
+    const { offset } = message
+    const crashes = owned.begun?.offset === offset ? owned.begun.count : 0
+    this.#toNote.set(owned, crashes > 0 ? notedAfterCrash : (this.#toNote.get(owned) ?? 1) - 1)
+    if (crashes < maxCrashes)
+      return (await owned.noteBegun({ offset, count: crashes + 1 })) && (await this.#attempts(owned, message))
+    const error = new Error(crashReason("this message's handler", crashes))
+    return (await owned.noteBegun(undefined)) && this.#giveUp(message, error, crashes)
+  }
+
+  #giveUp(message: RawMessage, error: unknown, attempts: number): Failure {
+    const { world, keys } = this.#parts
+    const { topic, partition, offset } = message
+    const command = `${commandLine('topics replay', topic, keys.group)} --id ${idOf(message)}`
+    const fields = { topic, group: keys.group, partition, offset, attempt: attempts, command }
+    logUserError(
+      world,
+      'final',
+      'a topic message has failed for good; it becomes a dead letter',
+      error,
+      fields,
+    )
+    const cause = storedError(error)
+    return { error: failureText(error).slice(0, 2_000), cause, attempts, atMs: world.clock.wallMs() }
   }
 
   /** True if the handler has succeeded, and false if the partition has moved on. */
@@ -152,20 +185,9 @@ export class MessageHandlers<Data> {
       counted = attempts
       const { topic, partition, offset } = message
       const fields = { topic, group: keys.group, partition, offset, attempt }
-      if (delayMs === undefined) {
-        const command = `${commandLine('topics replay', topic, keys.group)} --id ${idOf(message)}`
-        logUserError(world, 'final', 'a topic message has failed for good; it becomes a dead letter', error, {
-          ...fields,
-          command,
-        })
-        const cause = storedError(error)
-        return {
-          error: failureText(error).slice(0, 2_000),
-          cause,
-          attempts: attempt,
-          atMs: world.clock.wallMs(),
-        }
-      }
+      // The process has survived this message.
+      if (owned.begun?.offset === offset && !(await owned.noteBegun(undefined))) return false
+      if (delayMs === undefined) return this.#giveUp(message, error, attempt)
       if (wait !== undefined)
         this.#refusals.waits('a topic handler', { ...fields, error: failureText(error) })
       else
@@ -182,7 +204,7 @@ export class MessageHandlers<Data> {
     const { format, handler } = this.#parts
     let data: Data
     try {
-      data = (await format.decode(message.data)).data
+      data = (await format.decode(message.data, message.headers)).data
     } catch (cause) {
       throw reject(new Error('the message could not be decoded or validated', { cause }))
     }

@@ -3,6 +3,7 @@ import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { formatDurationMs } from '../../core/base/duration.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { diverged } from '../../core/block/pairing.ts'
+import { commandLine, nameWhenSlow, stuckAfterMs } from '../../core/block/stuck-work.ts'
 import { ifError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, Operation as Write } from '../../core/contracts/store.ts'
 import { beginOperation, isTraced, samples, type Operation } from '../../core/contracts/tracing.ts'
@@ -19,6 +20,7 @@ import { type GroupOffset, type GroupOffsetParts, notOwned, type Span } from './
 import type { MessageFormat } from './message-format.ts'
 import { isOutage, throughOutages } from './outages.ts'
 import { PartitionReader } from './partition-reader.ts'
+import type { Begun } from './topic-keys.ts'
 import type { ConsumeSettings } from './topic-options.ts'
 import type { GroupMessage, TopicMessage } from './topic-types.ts'
 import type { TransactionWork } from './transactions.ts'
@@ -189,6 +191,23 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     return !this.#isOver
   }
 
+  get begun(): Begun | undefined {
+    return this.#parts.offset.begun
+  }
+
+  /** Commits the finished messages, and stores which one begins. False if the tenure has ended. */
+  async noteBegun(begun: Begun | undefined): Promise<boolean> {
+    const { world, offset } = this.#parts
+    const call = { signal: this.#ended.signal }
+    const note = async (): Promise<void> => {
+      await offset.advance(() => this.#position(), call)
+      if (!this.#isOver) await offset.noteBegun(begun, call)
+    }
+    if (!this.#isOver)
+      await throughOutages(world, call.signal, note).catch((error: unknown) => this.#end(error))
+    return !this.#isOver
+  }
+
   /** Reads an earlier message again. `undefined` if the log no longer has it, or the tenure has ended. */
   async reread(message: TopicMessage<Data>): Promise<TopicMessage<Data> | undefined> {
     const { world, log, of, format } = this.#parts
@@ -202,7 +221,7 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     const record = reply?.records.find((each) => each.offset === offset && each.timeMs === timeMs)
     if (record === undefined) return undefined
     const { key, value, headers = {} } = record
-    return { ...message, ...(await format.decode(value)), key: key && keyFromBytes(key), headers }
+    return { ...message, ...(await format.decode(value, headers)), key: key && keyFromBytes(key), headers }
   }
 
   async commit(span: Span, call: CallOptions): Promise<void> {
@@ -241,8 +260,8 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
   }
 
   /** Frees the partition once the application has finished its work, or has had its time. Resolves with whether the position was committed. */
-  leave(waitMs = this.#parts.settings.handOverMs): Promise<boolean> {
-    this.#leaving ??= detached(() => this.#leave(waitMs))
+  leave(): Promise<boolean> {
+    this.#leaving ??= detached(() => this.#leave())
     return this.#leaving
   }
 
@@ -369,22 +388,24 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
     })
   }
 
-  async #leave(waitMs: number): Promise<boolean> {
+  async #leave(): Promise<boolean> {
     const { world, settings, offset, of } = this.#parts
     const { signal } = this.#ended
     this.#reader.stop()
     this.#stopping.abort()
     if (this.#isAtWork || this.#transactions.length > 0) {
       this.#idle = createDeferred()
-      this.#workEnded = settledWithin(world, this.#idle.promise, waitMs, false)
+      this.#workEnded = this.#awaitWork(this.#idle.promise)
       await this.#workEnded
     }
     this.#isOver = true
     const [position, movedTo] = [this.#position(), this.#movedTo]
     if (position < this.#handed || this.#isAtWork) {
-      const message =
-        `partition ${of.partition} of '${of.topic}' was revoked before this consumer finished its work ` +
-        `(handOverTimeout is ${formatDurationMs(settings.handOverMs)})`
+      const limit =
+        settings.handOverMs === undefined
+          ? ''
+          : ` (handOverTimeout is ${formatDurationMs(settings.handOverMs)})`
+      const message = `partition ${of.partition} of '${of.topic}' was revoked before this consumer finished its work${limit}`
       this.#lost.abort(refusal('lost', message, { cause: 'removed', ...of }))
     }
     let isCommitted = false
@@ -395,6 +416,8 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
           : offset.moveTo(movedTo, { signal }),
       )
       isCommitted = true
+      // This process has survived its message.
+      await throughOutages(world, signal, () => offset.noteBegun(undefined, { signal }))
       if (this.#failedAt < Infinity) await pause(world, redeliveryPauseMs, signal, true)
       await throughOutages(world, signal, () => offset.release({ signal }))
       this.#end()
@@ -402,6 +425,21 @@ export class OwnedPartition<Data> implements Source<GroupMessage<Data>> {
       this.#end(error)
     }
     return isCommitted
+  }
+
+  /** Moving the partition under a running handler would repeat its message, and let newer ones overtake it. */
+  #awaitWork(idle: Promise<void>): Promise<void> {
+    const { world, settings, keys, of } = this.#parts
+    if (settings.handOverMs !== undefined) return settledWithin(world, idle, settings.handOverMs, false)
+    // A committed message is not repeated, and a caller that drives the iterator by hand may never ask for the next.
+    if (this.#finished >= this.#handed) return settledWithin(world, idle, stuckAfterMs, false)
+    const unname = nameWhenSlow(this.#parts, () => ({
+      subject: `topic ${of.topic} (group ${keys.group})`,
+      message: `partition ${of.partition} of '${of.topic}' cannot move, since the group '${keys.group}' is still handling offset ${this.#handed - 1}`,
+      advice: 'check the handler, and restart its process or set handOverTimeout',
+      command: commandLine('topics show', of.topic),
+    }))
+    return idle.finally(unname)
   }
 
   /** Notices when the store says that the partition has another owner. */

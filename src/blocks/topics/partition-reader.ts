@@ -249,7 +249,7 @@ export class PartitionReader<Data> implements Source<TopicMessage<Data>> {
     for (const record of records) {
       if (record.offset >= until) break
       try {
-        const decoded = this.#parts.format.decode(record.value)
+        const decoded = this.#parts.format.decode(record.value, record.headers)
         messages.push(this.#message(record, (decoded instanceof Promise ? await decoded : decoded).data))
       } catch (error) {
         failure = this.#unreadable(record, error)

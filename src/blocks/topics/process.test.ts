@@ -3,7 +3,7 @@ import { seedsUpTo } from '../../../test/levels/level.ts'
 import { z } from 'zod'
 import { type App, eventually, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { reject, retryAfter } from '../../core/retries/retry-errors.ts'
-import { fill, numbers, withTopics } from './topic-bed.test-support.ts'
+import { dataOf, fill, never, numbers, withTopics } from './topic-bed.test-support.ts'
 import { TopicService } from './topic-service.ts'
 
 function logged(app: App): [TopicService, Record<string, unknown>[]] {
@@ -179,3 +179,104 @@ test.each(seedsUpTo(1, 4))(
       expect(overtaking).toEqual([])
     }, seed),
 )
+
+test('a message that keeps killing its process becomes a dead letter, and the partition goes on', () =>
+  withTopics(async (topics, { world }, bed) => {
+    const topic = topics.open<number>('t')
+    await fill(topic, 0, 5)
+    const handled = new Set<number>()
+    let crashes = 0
+    const workOnce = async (): Promise<void> => {
+      const worker = bed.spawn(`worker ${crashes}`, async (app) => {
+        const handle = ({ data }: { data: number }): unknown => {
+          if (data !== 3) return handled.add(data)
+          crashes++
+          world.timers.after(1, () => worker.crash())
+          return never
+        }
+        new TopicService(app).open<number>('t').process('g', handle, { ttl: '1s' })
+      })
+      await sleep(world, 4_000)
+    }
+    while (!handled.has(4) && crashes < 10) await workOnce()
+    expect([[...handled], crashes]).toEqual([[0, 1, 2, 4], 6])
+    expect(await topic.deadLetters('g')).toMatchObject([
+      { data: 3, error: expect.stringContaining('died 5 times') },
+    ])
+  }))
+
+test('deploys that interrupt a handler never make its message a dead letter', () =>
+  withTopics(async (topics, app) => {
+    await fill(topics.open('t'), 0, 1)
+    let begun = 0
+    for (let deploy = 1; deploy <= 7; deploy++) {
+      const service = new TopicService(app)
+      service.open('t').process('g', () => (begun++, never))
+      await eventually(app.world, () => expect(begun).toBe(deploy))
+      await service.close()
+    }
+    expect(await topics.open('t').deadLetters('g')).toEqual([])
+  }))
+
+test('a rebalance names a slow handler and waits for it, so no message overtakes it', () =>
+  simulate(async (app) => {
+    const [topics, lines] = logged(app)
+    const topic = topics.open<number>('t')
+    await fill(topic, 0, 2)
+    const ended: number[] = []
+    const handle = async ({ data }: { data: number }): Promise<void> => {
+      if (data === 0) await sleep(app.world, 320_000)
+      ended.push(data)
+    }
+    const first = topic.process('g', handle, { ttl: '5m' })
+    await sleep(app.world, 1_000)
+    topic.process('g', handle, { ttl: '5m' })
+    await first.drain()
+    await sleep(app.world, 2_000)
+    expect(ended).toEqual([0, 1])
+    expect(lines).toMatchObject([{ message: expect.stringContaining('cannot move') }])
+  }))
+
+test.each([
+  ['at once', z.number().transform((euros) => euros * 100)],
+  ['asynchronously', z.number().transform(async (euros) => euros * 100)],
+])('a schema that converts %s is applied once, whoever has published', (_, schema) =>
+  withTopics(async (topics, { world }) => {
+    const topic = topics.open('t', { schema })
+    await topic.publish(1)
+    await topics.open('t').publishMany([{ data: 2 }, { data: 'no number' }])
+    const seen: number[] = []
+    topic.process('g', async ({ data, headers }) => {
+      seen.push(data)
+      await topics.open('next').publish(3, { headers })
+    })
+    await sleep(world, 2_000)
+    expect(seen).toEqual([100, 200])
+    expect(await topic.deadLetters('g')).toMatchObject([{ offset: 2 }])
+    expect(await dataOf(topics.open('t', { schema }), { unreadable: 'skip' })).toEqual([100, 200])
+    expect(await dataOf(topics.open('next', { schema }))).toEqual([300, 300])
+  }),
+)
+
+test('a schema whose result is stored as its input still converts for each reader', () =>
+  withTopics(async (topics) => {
+    const topic = topics.open<unknown>('t', { schema: z.string().transform((text) => new URL(text)) })
+    await topic.publish('http://shop.test/')
+    expect(await dataOf(topic)).toEqual([new URL('http://shop.test/')])
+  }))
+
+test('reads a stored count of crashes, and a stored converted message', () =>
+  withTopics(async (topics, { store, world }) => {
+    const topic = topics.open('t', { schema: z.number().transform((euros) => euros * 100) })
+    await topic.publish(1)
+    const record = { value: Buffer.from('200'), headers: { 'althing-converted': '1' } }
+    await (await store.openLog?.())?.append({ topic: 't', partition: 0 }, { records: [record] })
+    const value = Buffer.from('{"offset":0,"begun":{"offset":0,"count":5}}')
+    await store.txn({ then: [{ op: 'put', key: '/althing/topics/t/groups/g/offsets/0', value }] })
+    const seen: number[] = []
+    topic.process('g', ({ data }) => seen.push(data))
+    await sleep(world, 2_000)
+    expect([seen, await topic.deadLetters('g')]).toMatchObject([[200], [{ data: 100 }]])
+    await topic.replayDeadLetter('g', '0-0')
+    await eventually(world, () => expect(seen).toEqual([200, 100]))
+  }))

@@ -18,7 +18,8 @@ export interface TopicAccess {
   /** What the service closes. */
   readonly held: Map<object, () => unknown>
   keeper(): LeaseKeeper
-  topic<Data>(name: string, options: TopicOptions<Data>): Topic<Data>
+  /** `stated` has the options that count for the topic's settings. Default: all. */
+  topic<Data>(name: string, options: TopicOptions<Data>, stated?: TopicOptions<Data>): Topic<Data>
   transaction<Result>(run: TransactionWork<Result>, call: CallOptions): Promise<Result>
   whileOpen<T>(signal: AbortSignal | undefined, work: (either: AbortSignal) => Promise<T>): Promise<T>
 }

@@ -11,6 +11,7 @@ import type { World } from '../../core/contracts/world.ts'
 import { assertNotMoved } from './log-owner.ts'
 import { sqlLogOf } from './sql-log.ts'
 import { settingsFrom } from './topic-options.ts'
+import { applyStated, differing, reportConflicts } from './topic-settings.ts'
 import type { TopicOptions } from './topic-types.ts'
 import { assertNothingUnmoved, checkRecordedLog, recordLog } from './unmoved-topic.ts'
 
@@ -29,10 +30,10 @@ export class TopicCatalog {
   /** SQL transactions share one wait for each new topic. */
   readonly #creations = new Map<string, Promise<void>>()
   readonly #followers = new Set<{ readonly name: string; see(partitions: number): void }>()
-  /** The options of the handles that were compared with their topic. */
-  readonly #compared = new WeakSet<WantedTopic>()
-  /** A program may open a handle for each message. */
-  readonly #warned = new Set<string>()
+  /** The options of the handles whose settings were applied to their topic. */
+  readonly #applied = new WeakSet<WantedTopic>()
+  /** The same by topic and value, since a program may open a handle for each message. Aborting ends the report of a conflict. */
+  readonly #statements = new Map<string, Map<string, AbortController>>()
   readonly #closed = new AbortController()
   #log: Promise<Log> | undefined
   /** Only on a shared log. */
@@ -63,17 +64,17 @@ export class TopicCatalog {
     return await this.#log
   }
 
-  /** Returns the topic's cached settings, if they match the requested partition count. */
+  /** Returns the topic's cached settings, if they match the requested partition count and need no change. */
   known(name: string, wanted: WantedTopic): TopicSettings | undefined {
     const known = this.#known.get(name)
-    if (known === undefined) return undefined
-    this.#warnOfOtherSettings(known, wanted)
+    if (known === undefined || !this.#isApplied(known, wanted)) return undefined
     return this.#fits(known, wanted.partitions) ? known : undefined
   }
 
   /** Removes a topic's settings from the cache. */
   forget(name: string): void {
     this.#known.delete(name)
+    this.#endReports(name)
   }
 
   /** Fetches a topic's settings, creating it if allowed. Throws `not-found` or `conflict`. */
@@ -113,7 +114,7 @@ export class TopicCatalog {
       )
     }
     if (isUnrecorded) await recordLog(user, found, call)
-    this.#warnOfOtherSettings(found, wanted)
+    if (!this.#isApplied(found, wanted)) found = await this.#apply(log, found, wanted, call)
     this.#known.set(name, found)
     this.#creations.delete(name)
     const { partitions } = wanted
@@ -175,6 +176,7 @@ export class TopicCatalog {
   /** Closes this handle and releases its resources. */
   async close(): Promise<void> {
     this.#closed.abort()
+    for (const name of this.#statements.keys()) this.#endReports(name)
     await (await this.#log?.catch(() => undefined))?.close()
   }
 
@@ -199,19 +201,39 @@ export class TopicCatalog {
     }
   }
 
-  #warnOfOtherSettings(found: TopicSettings, wanted: WantedTopic): void {
-    if ((wanted.retention ?? wanted.compact) === undefined || this.#compared.has(wanted)) return
-    this.#compared.add(wanted)
-    const has: Readonly<Record<string, unknown>> = { compact: false, ...found }
-    const differing = Object.entries(settingsFrom(wanted)).filter(([name, value]) => has[name] !== value)
-    if (differing.length === 0 || this.#warned.has(found.name)) return
-    this.#warned.add(found.name)
-    const fields = { topic: found.name, settings: differing.map(([name]) => name).join(', ') }
-    this.#world.logger.log(
-      'warn',
-      'the topic already exists with different settings, which it keeps; use configure() to change them',
-      fields,
-    )
+  #isApplied(topic: TopicSettings, wanted: WantedTopic): boolean {
+    if ((wanted.retention ?? wanted.compact) === undefined || this.#applied.has(wanted)) return true
+    const stated = settingsFrom(wanted)
+    const isKnown = this.#statements.get(topic.name)?.has(JSON.stringify(stated)) === true
+    if (!isKnown && differing(topic, stated).length > 0) return false
+    this.#applied.add(wanted)
+    return true
+  }
+
+  /** A conflict is reported and not thrown, since a deploy or a rollback must not stop the topic's users. */
+  async #apply(
+    log: Log,
+    found: TopicSettings,
+    wanted: WantedTopic,
+    call: CallOptions,
+  ): Promise<TopicSettings> {
+    if (this.#user === undefined) return found
+    const reporter = { store: this.#user.store, world: this.#world }
+    const stated = settingsFrom(wanted)
+    const open = { store: reporter.store, log, topic: found, call }
+    const { topic, conflicts } = await applyStated(open, stated, this.#world.clock.wallMs())
+    const statements = this.#statements.get(topic.name) ?? new Map<string, AbortController>()
+    const id = JSON.stringify(stated)
+    if (statements.has(id) || this.#closed.signal.aborted) return topic
+    const report = new AbortController()
+    this.#statements.set(topic.name, statements.set(id, report))
+    if (conflicts.length > 0) void detached(() => reportConflicts(reporter, topic, conflicts, report))
+    return topic
+  }
+
+  #endReports(name: string): void {
+    for (const report of this.#statements.get(name)?.values() ?? []) report.abort()
+    this.#statements.delete(name)
   }
 }
 

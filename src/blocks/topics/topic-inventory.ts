@@ -14,6 +14,7 @@ export const topicInventory: BlockData = {
       decode: recordIn,
       rewrite: async ({ key }) => ({ key }),
     },
+    { prefix: '/althing/topics/*/configured/', lifetime: 'durable', decode: recordIn },
     { prefix: '/althing/topics/*/dead/', lifetime: 'durable', decode: recordIn },
     { prefix: '/althing/topics/*/replays/', lifetime: 'durable', decode: recordIn },
     { prefix: '/althing/topics/_writers/*/decision', lifetime: 'durable', decode: recordIn },

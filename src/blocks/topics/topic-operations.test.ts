@@ -176,3 +176,53 @@ test('an open transaction is shown once it holds readers up, with its age', asyn
     )
   })
 })
+
+test("an event store's messages cannot be limited, compacted or trimmed, in code or by a command", () =>
+  simulate(async (app) => {
+    const { ask } = operatorAt(app)
+    const topics = new TopicService(app)
+    const events = topics.events('orders', { types: { paid: {} } })
+    await events.append('ann', [{ type: 'paid', data: 1 }], { expectedVersion: 0 })
+    const topic = topics.open('orders')
+    for (const call of [
+      () => topic.configure({ retention: '1d' }),
+      () => topic.configure({ retention: { size: '1KiB' } }),
+      () => topic.configure({ compact: true }),
+      () => topic.trim('end'),
+      () => topics.open('orders', { retention: '1d' }).describe(),
+      () => ask('configure', { retentionTime: '1d' }),
+      () => ask('configure', { compaction: 'on' }),
+      () => ask('trim', { before: 'end' }),
+      () => ask('trim', { before: 'end', dryRun: true }),
+    ])
+      await expect(call()).rejects.toThrow('an event store needs all its messages')
+    await topic.configure({ retention: {}, compact: false })
+    expect(await events.load('ann', { initial: () => 0, apply: (sum) => sum + 1 })).toEqual({
+      state: 1,
+      version: 1,
+    })
+  }))
+
+test("a stream job's own topic can be read, but not changed", () =>
+  simulate(async (app) => {
+    const { ask } = operatorAt(app)
+    const name = 'stream.totals.0123456789ab.spent.0'
+    const log = (await app.store.openLog?.()) as Log
+    await log.create({ name, partitions: 1 })
+    await log.append({ topic: name, partition: 0 }, { records: records(1) })
+    const topics = new TopicService(app)
+    const topic = topics.open(name)
+    for (const call of [
+      () => topic.trim('end'),
+      () => topic.remove(),
+      () => topic.configure({ retention: '1s' }),
+      () => topic.publish(1),
+      () => topics.transaction((tx) => tx.publish(topic, 1)),
+      () => ask('trim', { name, before: 'end' }),
+      () => ask('remove', { name }),
+      () => ask('configure', { name, compaction: 'on' }),
+      () => ask('publish', { name, data: '1' }),
+    ])
+      await expect(call()).rejects.toThrow("the stream job 'totals' keeps its state there")
+    expect((await ask('messages', { name })).messages).toHaveLength(1)
+  }))

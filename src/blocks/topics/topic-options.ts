@@ -89,14 +89,13 @@ export function checkReadOptions(options: TopicReadOptions): void {
   for (const partition of partitions as readonly number[]) wholeNumber('partitions', partition, 0)
 }
 
-const consumeDefaults: Required<Omit<ConsumeOptions, 'signal'>> = {
+const consumeDefaults: Required<Omit<ConsumeOptions, 'signal' | 'handOverTimeout'>> = {
   assignment: 'cooperative',
   commit: 'auto',
   commitEvery: '500ms',
   from: 'start',
   batchSize: 500,
   ttl: '10s',
-  handOverTimeout: '5m',
   unreadable: 'fail',
 }
 
@@ -104,15 +103,15 @@ export interface ConsumeSettings
   extends Required<Pick<ConsumeOptions, 'assignment' | 'commit' | 'from' | 'batchSize' | 'unreadable'>> {
   readonly commitEveryMs: number
   readonly ttlMs: number
-  readonly handOverMs: number
-  /** The user has set `handOverTimeout`, so a longer grace period does not extend it. */
-  readonly hasHandOverTimeout?: boolean
+  /** `undefined`: a partition moves only once its message is finished. */
+  readonly handOverMs: number | undefined
 }
 
 export function consumeSettings(options: ConsumeOptions): ConsumeSettings {
-  assertKnownOptions(options, [...Object.keys(consumeDefaults), 'signal'])
+  assertKnownOptions(options, [...Object.keys(consumeDefaults), 'handOverTimeout', 'signal'])
   const given = withDefaults(consumeDefaults, options)
   const { assignment, commit, from, unreadable } = given
+  const { handOverTimeout } = options
   checkOneOf('assignment', assignment, assignments)
   checkOneOf('commit', commit, ['auto', 'manual'])
   if (commit === 'manual') warnOfNoEffect(options, ['commitEvery'], "with commit: 'manual'")
@@ -128,8 +127,8 @@ export function consumeSettings(options: ConsumeOptions): ConsumeSettings {
     batchSize: wholeNumber('batchSize', given.batchSize, 1, 100_000),
     commitEveryMs: durationArgument('commitEvery', given.commitEvery),
     ttlMs: leaseTtlMs('ttl', given.ttl),
-    handOverMs: durationArgument('handOverTimeout', given.handOverTimeout),
-    hasHandOverTimeout: options.handOverTimeout !== undefined,
+    handOverMs:
+      handOverTimeout === undefined ? undefined : durationArgument('handOverTimeout', handOverTimeout),
   }
 }
 

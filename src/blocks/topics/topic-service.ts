@@ -4,6 +4,7 @@ import { callOptions, callNames } from '../../core/contracts/call-options.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { Log, TopicSettings } from '../../core/contracts/log.ts'
 import { checkTopicName } from '../../core/contracts/log-arguments.ts'
+import { refuseOwn } from '../../core/contracts/own-names.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
@@ -127,7 +128,7 @@ export class TopicService extends Service {
     return this.#open(name, withFullRetention<TopicOptions<Data>>(options))
   }
 
-  #open<Data>(name: string, options: TopicOptions<Data>): Topic<Data> {
+  #open<Data>(name: string, options: TopicOptions<Data>, stated = options): Topic<Data> {
     this.assertOpen()
     checkTopicName(name)
     checkTopicOptions(options)
@@ -138,7 +139,7 @@ export class TopicService extends Service {
       closing,
       name,
       catalog: this.#catalog,
-      wanted: options,
+      wanted: stated,
       format: new MessageFormat(options, world),
       whileOpen: (signal, work) => this.whileOpen(signal, work),
       producer: () => this.#producerOf(name, options),
@@ -227,7 +228,7 @@ export class TopicService extends Service {
       held,
       catalog: this.#catalog,
       keeper: () => this.keeper,
-      topic: (name, options) => this.open(name, options),
+      topic: (name, options, stated) => this.#open(name, options, stated),
       transaction: (run, call) => this.#transactions.run(run, call),
       whileOpen: (signal, work) => this.whileOpen(signal, work),
     }
@@ -269,6 +270,7 @@ export class TopicService extends Service {
     const target = this.#targets.get(topic)
     if (target === undefined)
       throw invalidArgument('topic', topic, "a topic returned by this client's topics.open()")
+    refuseOwn('topic', target.name, 'use')
     return target
   }
 

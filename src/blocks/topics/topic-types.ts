@@ -16,7 +16,8 @@ export interface TopicConfiguration {
 }
 
 /**
- * Options for `topics.open`. `partitions`, `retention` and `compact` apply only when the topic is created.
+ * Options for `topics.open`. `retention` and `compact` also apply to an existing topic, unless they would delete
+ * messages at once, lower its limits, or undo `configure`.
  */
 export interface TopicOptions<Data> extends TopicConfiguration {
   /**
@@ -201,7 +202,7 @@ export interface ConsumeOptions {
   /** How long it can take for another process to take over if this one crashes. Default: 10 s. */
   readonly ttl?: Duration
   /**
-   * How long a rebalance waits for the current message or batch before moving its partition. Default: 5 minutes, or a shutdown's grace period if that is longer.
+   * How long a rebalance waits for the current message or batch before moving its partition. Default: no limit.
    */
   readonly handOverTimeout?: Duration
   /**

@@ -3,6 +3,7 @@ import { callOptions, callNames } from '../../core/contracts/call-options.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { invalidArgument, isAlthingError } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
+import { refuseOwn } from '../../core/contracts/own-names.ts'
 import { joinTransaction } from '../../core/contracts/sql-transaction.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import { annotate, isTraced } from '../../core/contracts/tracing.ts'
@@ -11,7 +12,7 @@ import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { inHandlerContext } from '../../core/block/handler-context.ts'
 import type { Consumer, ConsumerParts } from './consumer.ts'
-import { DeadLetters, letterOf, valueOf } from './dead-letters.ts'
+import { DeadLetters, type DeadRecord, letterOf, valueOf } from './dead-letters.ts'
 import { MessageHandlers } from './message-handlers.ts'
 import * as overview from './group-overview.ts'
 import { allSoon, type MessageFormat, type Outgoing, type Soon } from './message-format.ts'
@@ -31,6 +32,7 @@ import {
   type ShortRetention,
   withFullRetention,
 } from './topic-options.ts'
+import { configureTopic, refuseLoss } from './topic-settings.ts'
 import type {
   ConsumeOptions,
   GroupDescription,
@@ -207,11 +209,12 @@ export class Topic<Data = unknown> {
     const page = async (after?: string): Promise<readonly TopicDeadLetter<Data>[]> => {
       const { limit = 100, ...call } = callOptions(options, ['limit', ...callNames])
       const records = await this.#letters(group).list(wholeNumber('limit', limit, 1, 1_000), after, call)
-      const decode = async (value: Uint8Array | undefined) => (await this.#parts.format.decode(value)).data
+      const decode = async (record: DeadRecord) =>
+        (await this.#parts.format.decode(valueOf(record), record.copy?.headers)).data
       return await Promise.all(
         records.map(async (each) => ({
           ...letterOf(each),
-          data: await decode(valueOf(each)).catch(() => undefined),
+          data: await decode(each).catch(() => undefined),
         })),
       )
     }
@@ -292,20 +295,26 @@ export class Topic<Data = unknown> {
     await this.#with(options, (open) => overview.removeGroup(open, keys))
   }
 
-  /** Changes the given settings. `retention` replaces both limits, so `retention: {}` removes them. */
+  /**
+   * Changes the given settings, whatever `topics.open` states. `retention` replaces both limits, so `retention: {}` removes them.
+   * @throws `invalid-argument` if it would delete the messages of an event store or a stream job.
+   */
   async configure(changes: ShortRetention<TopicConfiguration>, options: CallOptions = {}): Promise<void> {
     assertKnownOptions(changes, ['retention', 'compact'])
     const settings = settingsFrom(withFullRetention(changes))
-    await this.#with(options, async ({ log, topic, call }) => {
-      await log.create({ ...topic, ...settings }, call)
-      await this.#parts.catalog.find(this.name, { create: false }, call)
+    await this.#with(options, async (open) => {
+      await configureTopic(open, settings)
+      this.#parts.catalog.forget(this.name)
+      await this.#parts.catalog.find(this.name, { create: false }, open.call)
     })
   }
 
-  /** Deletes the messages before a position; with `offsets`, only in the partitions named. */
+  /** Deletes the messages before a position; with `offsets`, only in the partitions named. Refuses the topic of an event store. */
   async trim(before: TopicPosition, options: CallOptions = {}): Promise<void> {
     checkPosition('before', before)
-    await this.#with(options, async ({ log, topic, call }) => {
+    await this.#with(options, async (open) => {
+      const { log, topic, call } = open
+      await refuseLoss(open, 'trim')
       const cuts = await Promise.all(
         partitionsAt('before', before, topic).map(async (partition) => {
           const of = { topic: topic.name, partition }
@@ -320,6 +329,7 @@ export class Topic<Data = unknown> {
   async remove(options: CallOptions = {}): Promise<void> {
     options = callOptions(options, callNames)
     const { store, catalog, name } = this.#parts
+    refuseOwn('topic', name, 'remove')
     await this.#parts.whileOpen(options.signal, async (signal) => {
       const call = { ...options, signal }
       let missing: unknown
@@ -354,6 +364,7 @@ export class Topic<Data = unknown> {
     count: number | undefined,
     call: PublishManyOptions,
   ): Promise<Result> {
+    if (this.#producer === undefined) refuseOwn('topic', this.name, 'publish to')
     if (call.transaction !== undefined)
       return this.#stage(messages, call).then((all) => (count === undefined ? all[0] : all) as Result)
     const publishing = new PublishCall(this.#parts.world, count, call)

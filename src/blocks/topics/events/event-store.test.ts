@@ -223,7 +223,7 @@ describe('a stream', () => {
       const topics = topicsOf(app)
       const events = topics.events('bank', { types })
       for (const n of upTo(2)) await events.append('ann', paid(n), { expectedVersion: n - 1 })
-      await topics.open('bank').trim({ offsets: { 0: 1 } })
+      await (await app.store.openLog?.())?.trim({ topic: 'bank', partition: 0 }, 1)
       await expect(events.load('ann', amounts)).rejects.toMatchObject({ code: 'compacted' })
       const runner = events.projection('sums', sums()).start()
       await eventually(app.world, () => expect(runner.failure).toMatchObject({ code: 'corrupt' }))

@@ -14,7 +14,8 @@ import { checkedName, randomId } from '../../../core/block/names.ts'
 import { withTurn } from '../../../core/block/with-turn.ts'
 import { noSqlLog, sqlLogOf } from '../sql-log.ts'
 import type { TopicAccess } from '../topic-access.ts'
-import { topicPrefix } from '../topic-keys.ts'
+import { eventsPrefix } from '../topic-keys.ts'
+import { deletesMessages } from '../topic-settings.ts'
 import type { TopicOptions } from '../topic-types.ts'
 import { type Append, EventCodec, type EventTypes, type NewEvent, type StreamEvent } from './event-types.ts'
 import { Projection, type ProjectionOptions, type ProjectionParts } from './projection.ts'
@@ -92,7 +93,7 @@ export class EventStore<Types extends EventTypes = EventTypes> {
     assertKnownOptions(options, ['types', 'partitions', 'compression'])
     const { types, ...settings } = options
     const topic = access.topic<Append>(name, { ...settings, codec: appendCodec })
-    const prefix = `${topicPrefix(name)}events/`
+    const prefix = eventsPrefix(name)
     this.name = name
     this.#access = access
     this.#partitions = settings.partitions
@@ -299,7 +300,7 @@ export class EventStore<Types extends EventTypes = EventTypes> {
   }
 
   #assertKeepsAll(topic: TopicSettings): void {
-    if (topic.compact !== true && (topic.retentionMs ?? topic.retentionBytes) === undefined) return
+    if (!deletesMessages(topic)) return
     this.#access.catalog.forget(this.name)
     const message = `topic '${this.name}' deletes old messages, so it cannot store events: turn off its retention and compaction`
     throw refusal('conflict', message, { topic: this.name })

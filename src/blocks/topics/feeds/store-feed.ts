@@ -16,7 +16,7 @@ import { FeedTerm } from './feed-term.ts'
 import { checkUserPrefix } from './user-prefix.ts'
 
 /**
- * Options for `topics.feed`. `partitions`, `retention` and `compact` apply only when the topic is created.
+ * Options for `topics.feed`. `partitions`, `retention` and `compact` work as in `topics.open`.
  */
 export interface FeedOptions extends Pick<TopicOptions<never>, 'partitions' | 'retention' | 'compact'> {
   /** The prefix of the keys to publish. Keys under `/althing/` are never published. */
@@ -52,11 +52,8 @@ export function startFeed(access: TopicAccess, name: string, options: FeedOption
   if (fromRevision !== undefined) wholeNumber('fromRevision', fromRevision, 1)
   const { store, world, catalog } = access
   // This handle never makes the topic. It is compacted only so that it takes messages without data.
-  const topic = access.topic<Uint8Array | undefined>(name, {
-    codec: bytesCodec,
-    compact: true,
-    create: false,
-  })
+  const format = { codec: bytesCodec, compact: true }
+  const topic = access.topic<Uint8Array | undefined>(name, format, { create: false })
   const keys = `${topicPrefix(name)}feeds/${keySegment('prefix', prefix)}/`
   const what = `the change feed from the keys under ${prefix} to topic '${name}'`
   const role = { store, world, ttlMs: leaseTtlMs('ttl', ttl), key: `${keys}runner`, what }

@@ -12,9 +12,11 @@ import type { CallOptions } from '../../../core/contracts/store.ts'
 import type { Desk } from '../../../core/block/operation.ts'
 import { jsonFrom } from '../../../core/block/operation-fields.ts'
 import { bytesCodec } from '../../../core/store/codecs.ts'
+import type { OpenTopic } from '../group-overview.ts'
 import { allPartitions, checkedPartition, offsetOf } from '../positions.ts'
 import type { Topic } from '../topic.ts'
 import { TopicCatalog } from '../topic-catalog.ts'
+import { configureTopic, refuseLoss, type Settings } from '../topic-settings.ts'
 import { topicRequirements, TopicService } from '../topic-service.ts'
 import type { OffsetChange, Published } from '../topic-types.ts'
 import { MessageFinder, type MessagePage } from './message-finder.ts'
@@ -90,7 +92,10 @@ export class TopicDesk {
 
   /** Whether it is new. Rejects with `conflict` when it exists with other settings. */
   async create(typed: TypedSettings & { readonly partitions: number }): Promise<boolean> {
-    const wanted = this.#changed({ name: typed.name, partitions: typed.partitions }, typed)
+    const wanted = checkTopic(
+      { name: typed.name, partitions: typed.partitions, ...changesIn(typed) },
+      this.#log.capabilities,
+    )
     const found = (await this.#log.topics(this.#call)).find(({ name }) => name === wanted.name)
     if (found === undefined) await this.#log.create(wanted, this.#call)
     else if (JSON.stringify(checkTopic(found, this.#log.capabilities)) !== JSON.stringify(wanted)) {
@@ -101,9 +106,7 @@ export class TopicDesk {
   }
 
   async configure(typed: TypedSettings): Promise<TopicSettings> {
-    const wanted = this.#changed(await this.#settings(typed.name), typed)
-    await this.#log.create(wanted, this.#call)
-    return wanted
+    return await configureTopic(await this.#open(typed.name), changesIn(typed))
   }
 
   async publish({ name, data, encoding, key, header, partition }: TypedMessage): Promise<Published> {
@@ -158,6 +161,7 @@ export class TopicDesk {
   /** How the start of each partition moves. */
   async trim(choice: Choice, before: string, dryRun: boolean): Promise<OffsetChange[]> {
     const offsets = await this.#offsets('before', before, choice)
+    if (dryRun) await refuseLoss(await this.#open(choice.name), 'trim')
     const changes = await Promise.all(
       Object.entries(offsets).map(async ([named, offset]) => {
         const partition = Number(named)
@@ -187,14 +191,8 @@ export class TopicDesk {
     return this.#service.open(name, { create: false, codec: bytesCodec })
   }
 
-  #changed(topic: TopicSettings, { retentionTime: time, retentionSize: size, compact }: TypedSettings) {
-    const changed: { -readonly [Name in keyof TopicSettings]: TopicSettings[Name] } = { ...topic }
-    if (time !== undefined)
-      changed.retentionMs =
-        time === 'none' ? undefined : Math.round(durationArgument('retentionTime', time, 1))
-    if (size !== undefined)
-      changed.retentionBytes = size === 'none' ? undefined : byteCount('retentionSize', size)
-    return checkTopic({ ...changed, compact: compact ?? topic.compact }, this.#log.capabilities)
+  async #open(name: string): Promise<OpenTopic> {
+    return { store: this.#desk.store, log: this.#log, topic: await this.#settings(name), call: this.#call }
   }
 
   async #place(field: string, typed: string, { name, partition }: Choice): Promise<[Position, Partition[]]> {
@@ -215,6 +213,19 @@ export class TopicDesk {
       return [of.partition, await offsetOf(this.#log, of, at, this.#call)] as const
     })
     return Object.fromEntries(await Promise.all(offsets))
+  }
+}
+
+/** Only the settings that are named. */
+function changesIn({ retentionTime: time, retentionSize: size, compact }: TypedSettings): Settings {
+  return {
+    ...(time !== undefined && {
+      retentionMs: time === 'none' ? undefined : Math.round(durationArgument('retentionTime', time, 1)),
+    }),
+    ...(size !== undefined && {
+      retentionBytes: size === 'none' ? undefined : byteCount('retentionSize', size),
+    }),
+    ...(compact !== undefined && { compact }),
   }
 }
 
