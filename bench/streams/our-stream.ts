@@ -20,7 +20,9 @@ export async function openOurStream(
   await Promise.all(all.map((topic) => topic.describe()))
   const build = (flow: Flow): void => {
     const [left, right] = [inputs.left, inputs.right].map((topic) =>
-      flow.from(topic, { time: ({ at }) => at }).keyBy(isShuffled ? ({ key }) => key : undefined),
+      flow
+        .from(topic, { time: ({ at }) => at, maxDelay: 0 })
+        .keyBy(isShuffled ? ({ key }) => key : undefined),
     )
     if (left === undefined || right === undefined) return
     const results =

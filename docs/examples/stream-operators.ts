@@ -14,7 +14,7 @@ for (const [key, cents] of Object.entries({ lamp: 900, desk: 4_500, pen: 20 }))
 const bestTwo = aggregates.top(2, (units: WindowResult<number>) => units.value)
 
 function shop(flow: Flow): void {
-  const sales = flow.from(orders, { time: (sale) => sale.at })
+  const sales = flow.from(orders, { time: (sale) => sale.at, maxDelay: '5s' })
   sales
     .keyBy((sale) => sale.item)
     .window('units', { size: '1h' }, aggregates.count())

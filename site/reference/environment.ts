@@ -6,7 +6,8 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   Stores: {
     ALTHING_URL: 'The store that commands use without `--url`.',
     ALTHING_ACCEPT: 'The default of `accept` and `--accept`, such as `durable,fencing`.',
-    ALTHING_CONSOLE_TOKEN: 'The token that callers of `althing console` must present.',
+    ALTHING_CONSOLE_TOKEN:
+      'The token that callers of `althing console` must present, and those of a node without access control. Default: a generated one.',
     ALTHING_LOG_URL: 'A separate server for `althing topics`, such as `kafka://HOST:PORT`.',
     ALTHING_BLOBS_URL:
       'Where `althing fs` and `althing s3` keep file contents, such as `s3://BUCKET/PREFIX`. Default: with the store.',
@@ -64,7 +65,6 @@ const sections: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 /** They look like variables, but are codes of process warnings. */
 const warningCodes = [
   'ALTHING_AMBIGUOUS_CACHE_KEY',
-  'ALTHING_WINDOW_SLICES',
   'ALTHING_LOST_ENTRIES',
   'ALTHING_CHANGED_STATE',
   'ALTHING_LOGGER',

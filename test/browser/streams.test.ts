@@ -12,7 +12,7 @@ test('an operator sees what a watermark waits for, looks up a key, stops a job a
   const clicks = althing.topics.open<number>('clicks', { partitions: 2 })
   for (const timeMs of [61_000, 62_000, 1_000]) await clicks.publish(timeMs, { partition: 0 })
   const pipeline = (flow: Flow) => {
-    const byUser = flow.from(clicks, { time: (timeMs) => timeMs }).keyBy(() => 'ann')
+    const byUser = flow.from(clicks, { time: (timeMs) => timeMs, maxDelay: 0 }).keyBy(() => 'ann')
     byUser.window('minutes', { size: '1m' }, aggregates.count()).to(althing.topics.open('counts'))
     byUser.aggregate('pages', { initial: () => new Set<string>(), add: (all) => all.add('<b>home</b>') })
   }

@@ -25,7 +25,9 @@ export function runOperators(
   const results = topics.open<string>(name)
   const pipeline = (flow: Flow): void => {
     const from = (topic: string) =>
-      flow.from(topics.open<Timed>(topic), { time: ([, timeMs]) => timeMs }).keyBy((_, { key }) => key ?? '')
+      flow
+        .from(topics.open<Timed>(topic), { time: ([, timeMs]) => timeMs, maxDelay: 0 })
+        .keyBy((_, { key }) => key ?? '')
     const [clicks, prices] = [from('clicks'), from('prices')]
     const named = (operator: string) => (text: unknown) => `${operator} ${String(text)}`
     const sliding = clicks.window('sliding', { size: 100, every: 10 }, count)

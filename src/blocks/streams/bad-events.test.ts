@@ -149,3 +149,27 @@ test('mapAsync keeps order and its limit, skips a call that hangs, and repeats o
     expect(await all(althing, 'results')).toEqual(times.filter((timeMs) => timeMs !== 7))
     expect([most, outages]).toEqual([4, 2])
   }))
+
+test('mapAsync waits for a slow call, and keeps its result', () =>
+  simulated(async (althing) => {
+    await filled(althing, 'clicks', [['a', 1]])
+    let calls = 0
+    const slow = () => pause(althing.world, 70_000).then(() => ++calls)
+    await run(althing, (stream) => stream.mapAsync(slow), { onError: 'skip' })
+    expect(await all(althing, 'results')).toEqual([1])
+  }))
+
+test('closing the client gives up a call that hangs, and the next process repeats it', () =>
+  simulated(async (althing, another) => {
+    await filled(althing, 'clicks', [['a', 1]])
+    const signals: AbortSignal[] = []
+    const hang = (_: Click, { signal }: { signal: AbortSignal }) => new Promise(() => signals.push(signal))
+    const first = another()
+    const running = run(first, (stream) => stream.mapAsync(hang), { onError: 'skip' })
+    await pause(althing.world, 2_000)
+    await first.streams.close()
+    await running
+    expect(signals.map(({ aborted }) => aborted)).toEqual([true])
+    await run(althing, (stream) => stream.mapAsync(async () => 7))
+    expect(await all(althing, 'results')).toEqual([7])
+  }))

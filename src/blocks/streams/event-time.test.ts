@@ -171,31 +171,28 @@ test('an instance of a class reaches an operator as it is, where no keyBy(fn) li
     await until(althing.world, async () => (await althing.streams.state('job', 'hosts', 'a')) === 'host')
   }))
 
-test.each<SourceOptions<string>>([{ preload: true }, { time: () => 0, idle: '2s' }])(
-  'a lookup with %j has its table for old events, and later rows from their time on',
-  (options) =>
-    simulated(async (althing) => {
-      const { topics, streams, world } = althing
-      const orders = await filled(althing, 'orders', [['lamp', 5]])
-      const prices = topics.open<string>('prices')
-      for (const price of ['older', 'loaded']) await prices.publish(price, { key: 'lamp' })
-      await streams.run('job', (flow) =>
-        flow
-          .from(orders, timed)
-          .keyBy()
-          .lookup('price', flow.from(prices, options).keyBy(), (_, price) => price)
-          .to(topics.open('results')),
-      )
-      for (let i = 0; i < 6; i++) {
-        await pause(world, 500)
-        await filled(althing, 'orders', [['lamp', nowOf(althing)]])
-        await pause(world, 10)
-        await prices.publish(`${i}`, { key: 'lamp' })
-      }
-      await pause(world, 600)
-      expect(await all(althing, 'results')).toEqual(['loaded', 'loaded', '0', '1', '2', '3', '4'])
-    }),
-)
+test('a lookup with preload has its table for old events, and later rows from their time on', () =>
+  simulated(async (althing) => {
+    const { topics, streams, world } = althing
+    const orders = await filled(althing, 'orders', [['lamp', 5]])
+    const prices = topics.open<string>('prices')
+    for (const price of ['older', 'loaded']) await prices.publish(price, { key: 'lamp' })
+    await streams.run('job', (flow) =>
+      flow
+        .from(orders, timed)
+        .keyBy()
+        .lookup('price', flow.from(prices, { preload: true }).keyBy(), (_, price) => price)
+        .to(topics.open('results')),
+    )
+    for (let i = 0; i < 6; i++) {
+      await pause(world, 500)
+      await filled(althing, 'orders', [['lamp', nowOf(althing)]])
+      await pause(world, 10)
+      await prices.publish(`${i}`, { key: 'lamp' })
+    }
+    await pause(world, 600)
+    expect(await all(althing, 'results')).toEqual(['loaded', 'loaded', '0', '1', '2', '3', '4'])
+  }))
 
 const joined = {
   initial: () => '',
@@ -236,7 +233,7 @@ test.each([
 )
 
 test('a job keeps the panes of its state, although a new job would keep whole windows', () =>
-  simulated(async (althing) => {
+  simulated(async (althing, another) => {
     const { topics, streams, world } = althing
     const times = topics.open<number>('times', { partitions: 1 })
     const own: Aggregate<unknown, number> = {
@@ -247,7 +244,7 @@ test('a job keeps the panes of its state, although a new job would keep whole wi
     const run = (name: string, aggregate: typeof own) =>
       streams.run(name, (flow) =>
         flow
-          .from(times, { time: (timeMs) => timeMs })
+          .from(times, { time: (timeMs) => timeMs, maxDelay: 0 })
           .keyBy(() => 'a')
           .window('w', { size: 20_000, every: 1_000 }, aggregate),
       )
@@ -262,6 +259,10 @@ test('a job keeps the panes of its state, although a new job would keep whole wi
     expect(windows?.length).toBeGreaterThan(10)
     expect(await streams.state('kept', 'w', 'a')).toEqual(windows)
     expect(await streams.state('kept', 'w', 'a', { slices: true })).toHaveLength(3)
+    // Without the job's code, slices must not pass for windows.
+    await expect(another().streams.state('kept', 'w', 'a')).rejects.toMatchObject({
+      details: { field: 'slices' },
+    })
   }))
 
 test('a day that slides by the second keeps a total for each second with events', () =>
@@ -294,7 +295,7 @@ test(
         'job',
         (flow) =>
           flow
-            .from(times, { time: (timeMs) => timeMs })
+            .from(times, { time: (timeMs) => timeMs, maxDelay: 0 })
             .mapAsync((timeMs) => pause(world, timeMs < 1_000 ? 200 : 20).then(() => timeMs), {
               concurrency: 1,
             })
@@ -368,4 +369,15 @@ test('small changes of state are stored and removed with their checkpoints', () 
     expect(withState.filter((text) => !text.includes('/checkpoints/'))).toEqual([])
     const stored = await althing.raw.range({ key: '/althing/streams/state/', end: '/althing/streams/state0' })
     expect(stored.count).toBeLessThanOrEqual(8)
+  }))
+
+test('a source with its own times must say how far they may be out of order', () =>
+  simulated(async (althing) => {
+    await expect(running(althing, { maxDelay: undefined })).rejects.toMatchObject({
+      code: 'invalid-argument',
+      details: { field: 'maxDelay' },
+    })
+    const { send, see } = await running(althing, { maxDelay: '1s' })
+    await send([minute + 1, minute - 1, minute + 1_000])
+    await see(['1'])
   }))

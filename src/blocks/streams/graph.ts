@@ -8,10 +8,14 @@ import type { Aggregate } from './stream-types.ts'
 /** A step without state. */
 export type Step = (next: Emit, context: StepContext) => Emit
 
+/** Waits for a batch of the user's calls. If the process gives the batch up, the signal fires and it rejects. */
+export type AwaitCalls = (calls: (signal: AbortSignal) => Promise<unknown>) => Promise<void>
+
 export interface StepContext {
   readonly world: World
   /** A function has thrown at the event. Throws unless the job goes on without it. */
   reject(event: StreamEvent, error: unknown): void
+  readonly awaitCalls: AwaitCalls
   /** A step that gathers events registers itself. Earlier steps come first. */
   readonly waiting: WaitingStep[]
 }

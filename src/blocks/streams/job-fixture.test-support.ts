@@ -7,7 +7,7 @@ import { Althing, open } from '../althing.ts'
 
 export type Click = readonly [key: string, timeMs: number, value?: unknown]
 
-export const timed = { time: ([, timeMs]: Click) => timeMs }
+export const timed = { time: ([, timeMs]: Click) => timeMs, maxDelay: 0 }
 export const failureOf = (call: Promise<unknown>) => call.then(() => undefined, asAlthingError)
 
 /** One simulated process; `another` is a second program on its store. */

@@ -44,7 +44,7 @@ async function visits({ topics, streams }: Althing, state: unknown, checkpoints 
   await clicks.publish(61_000, { partition: 0 })
   const pipeline = (flow: Flow) =>
     flow
-      .from(clicks, { time: (timeMs) => timeMs })
+      .from(clicks, { time: (timeMs) => timeMs, maxDelay: 0 })
       .keyBy(() => 'ann')
       .aggregate('seen', { initial: () => state, add: (total) => total })
   return { clicks, job: await streams.run('visits', pipeline, { partitions: 1, checkpoints }) }

@@ -1,5 +1,6 @@
 import { suggestingName } from '../../core/block/unknown-name.ts'
 import { z } from 'zod'
+import { isAlthingError } from '../../core/contracts/errors.ts'
 import { textLines } from '../../core/base/text-lines.ts'
 import { visibleJson } from '../../core/base/visible-text.ts'
 import { formatBytes } from '../../core/contracts/byte-size.ts'
@@ -147,15 +148,28 @@ export const operations = {
         .describe(
           "the key's state, if any. Non-JSON values are tagged as $map, $set, $date, $bigint, $bytes (base64), $number or $text",
         ),
+      isSliced: z
+        .boolean()
+        .optional()
+        .describe(
+          "true if the state lists slices of time, since merging them into windows needs the job's code",
+        ),
     }),
     run: async (desk, { name, operator, key }, call) => {
-      const state = await serveStreams(desk, (streams) => streams.state(name, operator, key, call))
-      return state === undefined ? {} : { state: stateJson(state) }
+      const read = async (slices: boolean) => {
+        const state = await serveStreams(desk, (streams) =>
+          streams.state(name, operator, key, { ...call, slices }),
+        )
+        return state === undefined ? {} : { state: stateJson(state), ...(slices && { isSliced: true }) }
+      }
+      return await read(false).catch((error: unknown) =>
+        isAlthingError(error) && error.details?.['field'] === 'slices' ? read(true) : Promise.reject(error),
+      )
     },
-    show: ({ state }, { operator, key }) =>
+    show: ({ state, isSliced }, { operator, key }) =>
       state === undefined
         ? textLines([`${operator} has no state for ${key}`])
-        : `${visibleJson(JSON.stringify(state, undefined, 2))}\n`,
+        : `${isSliced === true ? 'slices of time, not whole windows:\n' : ''}${visibleJson(JSON.stringify(state, undefined, 2))}\n`,
   }),
   skip: change({
     http: 'POST /streams/jobs/{name}/skips',

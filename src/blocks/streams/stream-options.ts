@@ -40,12 +40,17 @@ export interface SourceSettings
   readonly idleMs: number | undefined
 }
 
-export function sourceSettings(given: SourceOptions<unknown>): SourceSettings {
-  assertKnownOptions(given, ['time', 'maxDelay', 'idle', 'maxAhead', 'preload', 'from', 'unreadable'])
-  const options = isOldPreload(given) ? { ...given, time: undefined, preload: true } : given
+export function sourceSettings(options: SourceOptions<unknown>): SourceSettings {
+  assertKnownOptions(options, ['time', 'maxDelay', 'idle', 'maxAhead', 'preload', 'from', 'unreadable'])
   const { time, maxDelay = 0, maxAhead = 0, preload = false, from = 'start', unreadable = 'fail' } = options
   const { idle = time === undefined || preload ? '2s' : undefined } = options
   if (time !== undefined) checkFunction('time', time)
+  if (time !== undefined && options.maxDelay === undefined)
+    throw invalidArgument(
+      'maxDelay',
+      undefined,
+      "given with time: how far events may be out of order, such as '5s', or 0 if they never are",
+    )
   checkBoolean('preload', preload)
   checkOneOf('unreadable', unreadable, ['fail', 'skip'])
   checkPosition('from', from)
@@ -59,16 +64,6 @@ export function sourceSettings(given: SourceOptions<unknown>): SourceSettings {
     maxDelayMs: spanMs('maxDelay', maxDelay, 0),
     maxAheadMs: spanMs('maxAhead', maxAhead, 0),
     idleMs: idle === undefined ? undefined : spanMs('idle', idle),
-  }
-}
-
-/** `{ time: () => 0, idle }` is how programs ask for `preload` that were written before it. */
-function isOldPreload({ time, idle }: SourceOptions<unknown>): boolean {
-  if (idle === undefined || typeof time !== 'function' || time.length > 0) return false
-  try {
-    return (time as () => unknown)() === 0
-  } catch {
-    return false
   }
 }
 

@@ -117,7 +117,8 @@ export class StreamService extends Service {
    * Reads an operator's committed state for a key, from any process. A window operator returns its open
    * windows with their totals, and `lookup` the latest row. With `slices`, a sliding window that stores a
    * total per time slice returns those instead.
-   * @throws `not-found` for an unknown job, or `invalid-argument` if the operator has no readable state.
+   * @throws `not-found` for an unknown job, or `invalid-argument` if the operator has no readable state, or if
+   * merging its slices needs the job's code.
    *
    * @example
    * ```ts
@@ -190,7 +191,7 @@ export class StreamService extends Service {
   }
 
   /**
-   * Deletes a savepoint. If a job started from it, first wait until all its instances have committed once.
+   * Deletes a savepoint. Throws `conflict` while a job that started from it has yet to copy its state.
    */
   async removeSavepoint(savepoint: string, options: CallOptions = {}): Promise<void> {
     checkStreamName('savepoint', savepoint)
@@ -207,12 +208,13 @@ export class StreamService extends Service {
 
   get #parts(): JobParts {
     const { topics, program = '', openDisk } = this.#options
-    const { store, world, keeper } = this
+    const { store, world, keeper, closing } = this
     return {
       store,
       world,
       keeper,
       program,
+      closing,
       openDisk,
       paneAggregates: this.#paneAggregates,
       topics: TopicService.internalsOf(topics),

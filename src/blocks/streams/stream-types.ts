@@ -11,7 +11,7 @@ export interface SourceOptions<Data> {
   readonly time?: (data: Data, message: TopicMessage<Data>) => number | Date | string
   /**
    * How long windows wait for out-of-order events. A partition's watermark trails its latest event by this
-   * much. Default: 0.
+   * much. Required with `time`; otherwise the default is 0.
    */
   readonly maxDelay?: Duration
   /**
@@ -103,7 +103,7 @@ export interface TopOptions<Data> {
 export interface AsyncMapOptions {
   /** The maximum number of calls in flight per instance. Default: 16. */
   readonly concurrency?: number
-  /** How long a call may take before it fails and its signal fires. Default: 1 minute. */
+  /** How long a call may take before it fails and its signal fires. Default: no limit. */
   readonly timeout?: Duration
 }
 

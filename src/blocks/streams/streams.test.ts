@@ -275,6 +275,10 @@ describe('a job', () => {
       ])
       const misfit = await failureOf(counting(althing, { savepoint: 'before', partitions: 2 }, 'next'))
       expect(misfit).toMatchObject({ code: 'conflict', message: expect.stringContaining("'counts'") })
+      await counting(althing, { savepoint: 'before', checkpoints: 'file:state' }, 'next', 10).then((job) =>
+        job.close(),
+      )
+      expect(await failureOf(althing.streams.removeSavepoint('before'))).toMatchObject({ code: 'conflict' })
       await using _next = await counting(
         althing,
         { savepoint: 'before', checkpoints: 'file:state' },
@@ -366,7 +370,7 @@ describe('a job', () => {
         await topic.publish(time)
         const pipeline = (flow: Flow) =>
           flow
-            .from(topic, { time: (text) => text })
+            .from(topic, { time: (text) => text, maxDelay: 0 })
             .map((_, { timeMs }) => timeMs)
             .to(althing.topics.open('results'))
         await (await althing.streams.run(name, pipeline, { until: 'end' })).done

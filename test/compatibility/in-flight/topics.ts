@@ -76,7 +76,7 @@ const clicksAt = (atMs: number) => pages.map((page) => ({ data: { page, atMs } }
 function countClicks({ streams, topics }: Althing) {
   const pipeline = (flow: Flow): void => {
     const byPage = flow
-      .from(topics.open<Click>('clicks'), { time: ({ atMs }) => atMs })
+      .from(topics.open<Click>('clicks'), { time: ({ atMs }) => atMs, maxDelay: 0 })
       .keyBy(({ page }) => page)
     byPage.aggregate('total', count).to(topics.open('totals'))
     byPage.window('minute', { size: '1m' }, count).to(topics.open('minutes'))

@@ -15,6 +15,8 @@ export interface JobParts {
   readonly keeper: LeaseKeeper
   readonly topics: TopicInternals
   readonly program: string
+  /** Of the service. */
+  readonly closing: AbortSignal
   /** The custom sliding-window aggregates of jobs that this process has run, keyed by `JOB/STAGE`. */
   readonly paneAggregates: Map<string, AnyAggregate>
   /** Opens the folder of `checkpoints: 'file:FOLDER'`. By default, it is on the world's disk. */

@@ -1,9 +1,9 @@
 import { recordIn } from '../../../core/block/key-operations.ts'
-import { warnOnce } from '../../../core/contracts/known-options.ts'
-import { invalidArgument, isAlthingError } from '../../../core/contracts/errors.ts'
+import { invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { keyToBytes } from '../../topics/binary-keys.ts'
 import { partitionOfKey } from '../../topics/murmur2.ts'
+import { distinctEndsMs } from '../migrations/operator-state.ts'
 import { type MergeName, merges } from '../operators/merges.ts'
 import { type Panes, windowsOfPanes } from '../operators/pane-windows.ts'
 import type { Session } from '../operators/session-windows.ts'
@@ -73,14 +73,13 @@ function mergingOf(
   const stored = kvs.get(keys.merges)
   const builtIn = new Map(stored && recordIn<[string, MergeName | null][]>(stored)).get(name)
   if (builtIn) return { merge: merges[builtIn] } as Merging
-  const place = `${keys.name}/${name}`
-  if (!paneAggregates.has(place))
-    warnOnce(
-      'ALTHING_WINDOW_SLICES',
-      place,
-      `returning the state of ${place} as partial aggregates (slices) instead of whole windows, because this process lacks its merge function. Query from a process that runs the job, or pass slices: true`,
-    )
-  return paneAggregates.get(place)
+  const own = paneAggregates.get(`${keys.name}/${name}`)
+  if (own !== undefined) return own
+  throw refusal(
+    'invalid-argument',
+    `only a process that runs the job '${keys.name}' can merge the windows of '${name}'; ask there, or set slices to get a total for each slice of time`,
+    { field: 'slices' },
+  )
 }
 
 async function valueOf(
@@ -109,12 +108,11 @@ async function valueOf(
     }))
     return windows.filter(({ value }) => value !== undefined) satisfies WindowResult<unknown>[]
   }
-  const value = valueAt(await state.cell(plain, key), state.passedMs)
+  const cell = await state.cell(plain, key)
+  const value = valueAt(cell, state.passedMs)
   if (shape.kind === 'lookup') return (value as Version[] | undefined)?.at(-1)?.[1]
   if (shape.kind === 'distinct')
-    return (
-      value === true || (value as number[] | undefined)?.some((endMs) => endMs > state.passedMs) || undefined
-    )
+    return (value !== undefined && distinctEndsMs(cell).some((endMs) => endMs > state.passedMs)) || undefined
   if (shape.kind === 'window') {
     const { paneMs, lastEndMs } = slidingOf(shape)
     const [, startsMs = [], totals = []] = (value ?? []) as Partial<Panes>

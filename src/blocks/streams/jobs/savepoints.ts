@@ -13,6 +13,7 @@ import {
 } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
+import { storedNames } from '../../../core/messages/stored-names.ts'
 import type { RunInfo } from '../state/run-format.ts'
 import { copyRun } from '../state/run-stack.ts'
 import { timeOf } from '../state/state-keys.ts'
@@ -24,6 +25,7 @@ import {
   instanceName,
   instancesOf,
   type JobRecord,
+  jobsPrefix,
   JobView,
   type StageRecord,
 } from './job-records.ts'
@@ -112,6 +114,13 @@ export async function listSavepoints(
 
 export async function removeSavepoint(parts: JobParts, name: string, call: CallOptions): Promise<void> {
   const shelves = shelvesOf(parts, await readSavepoint(parts, name, call))
+  for (const jobName of await storedNames(parts.store, jobsPrefix, call)) {
+    const view = await JobView.read(parts.store, jobName, call)
+    if (view.record<JobRecord>(view.keys.job)?.savepoint !== name) continue
+    if (instancesOf(view.job.stages).every((id) => view.checkpointOf(id) !== undefined)) continue
+    const message = `the stream job '${jobName}' has yet to copy its state from the savepoint '${name}'; let it run, or remove it first`
+    throw refusal('conflict', message, { job: jobName })
+  }
   for (const shelf of shelves) await shelf.clear()
   // Last, so that a removal that was cut short can be repeated.
   await parts.store.txn({ then: [deleteKey(prefix + name)] }, call)

@@ -15,7 +15,7 @@ type Outcome = { readonly data: unknown } | { readonly error: unknown }
 interface Calls {
   readonly change: AsyncChange
   readonly concurrency: number
-  readonly timeoutMs: number
+  readonly timeoutMs: number | undefined
 }
 
 /** A batch is at most so many rounds of calls: enough that a slow call costs little, and few enough that commits keep coming. */
@@ -26,11 +26,11 @@ const targetBatchMs = 4_000
 /** Throws `invalid-argument`. */
 export function asyncMap(change: AsyncChange, options: AsyncMapOptions): Step {
   assertKnownOptions(options, ['concurrency', 'timeout'])
-  const { concurrency = 16, timeout = '1m' } = options
+  const { concurrency = 16, timeout } = options
   const calls = {
     change,
     concurrency: wholeNumber('concurrency', concurrency, 1, 10_000),
-    timeoutMs: durationArgument('timeout', timeout, 1),
+    timeoutMs: timeout === undefined ? undefined : durationArgument('timeout', timeout, 1),
   }
   return (next, context) => {
     const step = new AsyncMap(calls, next, context)
@@ -61,10 +61,11 @@ class AsyncMap implements WaitingStep {
       const outcomes: Outcome[] = []
       const left = events.entries()
       const startMs = this.#context.world.clock.monotonicMs()
-      const work = async (): Promise<void> => {
-        for (const [i, event] of left) outcomes[i] = await this.#call(event)
+      const work = async (givenUp: AbortSignal): Promise<void> => {
+        for (const [i, event] of left) if (!givenUp.aborted) outcomes[i] = await this.#call(event, givenUp)
       }
-      await Promise.all(Array.from({ length: Math.min(this.#calls.concurrency, events.length) }, work))
+      const length = Math.min(this.#calls.concurrency, events.length)
+      await this.#context.awaitCalls((givenUp) => Promise.all(Array.from({ length }, () => work(givenUp))))
       this.#resize(events.length, this.#context.world.clock.monotonicMs() - startMs)
       for (const [i, event] of events.entries()) {
         const outcome = outcomes[i] as Outcome
@@ -81,7 +82,7 @@ class AsyncMap implements WaitingStep {
     this.batchMax = concurrency * Math.max(1, Math.min(maxRounds, Math.floor(targetBatchMs / roundMs)))
   }
 
-  async #call({ data, key, timeMs }: StreamEvent): Promise<Outcome> {
+  async #call({ data, key, timeMs }: StreamEvent, givenUp: AbortSignal): Promise<Outcome> {
     const { change, timeoutMs } = this.#calls
     const [stop, ended] = [new AbortController(), createDeferred<Outcome>()]
     const expire = (): void => {
@@ -89,13 +90,17 @@ class AsyncMap implements WaitingStep {
       ended.resolve({ error })
       stop.abort(error)
     }
-    const timer = this.#context.world.timers.after(timeoutMs, expire, true)
+    const giveUp = (): void => stop.abort(givenUp.reason)
+    givenUp.addEventListener('abort', giveUp)
+    const timer =
+      timeoutMs === undefined ? undefined : this.#context.world.timers.after(timeoutMs, expire, true)
     new Promise((resolve) => resolve(change(data, { key, timeMs, signal: stop.signal }))).then(
       (result) => ended.resolve({ data: result }),
       (error: unknown) => ended.resolve({ error }),
     )
     const outcome = await ended.promise
-    timer.cancel()
+    timer?.cancel()
+    givenUp.removeEventListener('abort', giveUp)
     return outcome
   }
 }

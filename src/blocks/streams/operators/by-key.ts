@@ -1,4 +1,5 @@
 // Operators whose state is one value for each key. They take their events in the order of time.
+import { distinctEndsMs } from '../migrations/operator-state.ts'
 import { type Cell, type KeyedState, valueAt } from '../state/keyed-state.ts'
 import { plain } from '../state/state-keys.ts'
 import { checkedTimeMs, endOfTime, type KeyedEvent, madeAt, withData } from '../stream-event.ts'
@@ -26,7 +27,7 @@ export function runningAggregate(
   }
 }
 
-/** A key keeps when each event that it let pass stops to hide others, for as long as such another can come. The first format has one such time, as the expiry. */
+/** A key keeps when each event that it let pass stops to hide others, for as long as such another can come. */
 export function distinct({ state, emit, late }: OperatorParts, withinMs: number): Operator {
   return {
     ...inOrder(state),
@@ -34,7 +35,7 @@ export function distinct({ state, emit, late }: OperatorParts, withinMs: number)
       const { timeMs, clockMs } = event
       if (timeMs + withinMs <= clockMs) return late(event)
       const cell = cells[at] as Cell
-      const endsMs = (cell.value === true ? [cell.expiresMs] : (cell.value ?? [])) as number[]
+      const endsMs = distinctEndsMs(cell)
       if (endsMs.some((endMs) => Math.abs(endMs - withinMs - timeMs) < withinMs)) return
       const kept = endsMs.length === 0 ? [] : endsMs.filter((endMs) => endMs + withinMs > state.passedMs)
       kept.push(timeMs + withinMs)

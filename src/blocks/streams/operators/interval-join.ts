@@ -1,8 +1,9 @@
+import { FirstFormatSlices } from '../migrations/operator-state.ts'
 import type { Cell, DueEntry } from '../state/keyed-state.ts'
 import { atOnce, type KeyedEvent, madeAt } from '../stream-event.ts'
 import type { Operator, OperatorParts } from './operator.ts'
 
-/** The first format has only time and data. */
+/** The clock defaults to the time. Only an outer side has `isSettled`. */
 type Waiting = [timeMs: number, data: unknown, clockMs?: number, isSettled?: boolean]
 type Slice = readonly [left: Waiting[], right: Waiting[]]
 
@@ -23,8 +24,7 @@ export class IntervalJoin implements Operator {
   /** For each side: its events give a result without a partner too. */
   readonly #isOuter: readonly boolean[]
   readonly #mark: string
-  /** Slices up to this one may also be in the first format, which kept them under an earlier time. */
-  readonly #lastOldSlice: number
+  readonly #older: FirstFormatSlices
 
   constructor(parts: OperatorParts, combine: Combine) {
     const { withinMs = 0, outer } = parts.shape
@@ -34,7 +34,7 @@ export class IntervalJoin implements Operator {
     this.#widthMs = 2 * withinMs + 1
     this.#isOuter = [outer === 'left' || outer === 'full', outer === 'right' || outer === 'full']
     this.#mark = outer === undefined ? '' : sliceMark
-    this.#lastOldSlice = withinMs === 0 ? -1 : Math.floor(parts.time.firstFormatUntilMs / this.#widthMs)
+    this.#older = new FirstFormatSlices(parts, this.#widthMs)
   }
 
   needs({ key, timeMs, clockMs }: KeyedEvent, cells: (Cell | undefined)[]): void {
@@ -47,7 +47,7 @@ export class IntervalJoin implements Operator {
     for (let slice = this.sliceOf(timeMs - withinMs); slice <= this.sliceOf(timeMs + withinMs); slice++) {
       const endMs = this.endOf(slice)
       cells.push(slice === this.sliceOf(timeMs) ? state.want(endMs, name) : state.probe(endMs, name))
-      if (slice <= this.#lastOldSlice) cells.push(state.probe(endMs - withinMs, key))
+      if (this.#older.has(slice)) cells.push(this.#older.probe(endMs, key))
     }
   }
 
@@ -62,7 +62,7 @@ export class IntervalJoin implements Operator {
     for (let slice = this.sliceOf(timeMs - withinMs); slice <= this.sliceOf(timeMs + withinMs); slice++) {
       if (slice === this.sliceOf(timeMs)) home = at
       if (this.#meet(event, side, cells[at++])) isMatched = true
-      if (slice <= this.#lastOldSlice) this.#meet(event, side, cells[at++])
+      if (this.#older.has(slice)) this.#meet(event, side, cells[at++])
     }
     const cell = cells[home] as Cell
     const isOuter = this.#isOuter[side] === true

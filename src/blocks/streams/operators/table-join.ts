@@ -1,6 +1,7 @@
+import { timedLookups } from '../migrations/operator-state.ts'
 import type { Cell } from '../state/keyed-state.ts'
 import { plain } from '../state/state-keys.ts'
-import { atOnce, type KeyedEvent, madeAt, withData } from '../stream-event.ts'
+import { atOnce, type KeyedEvent, withData } from '../stream-event.ts'
 import type { Operator, OperatorParts } from './operator.ts'
 
 /** A row from its time on. Events with an earlier clock do not see it, and all see it if its clock is 0. The clock defaults to the time. */
@@ -36,11 +37,7 @@ export function tableJoin(
     needs: ({ key }, cells) => void cells.push(state.want(plain, key)),
     take: (event, side, cells, at) =>
       side === 0 ? enrich(event, cells[at] as Cell) : change(cells[at] as Cell, event),
-    // In the first format, events wait in timed entries.
-    ownCell: ({ key }) => state.want(plain, key),
-    fire({ timeMs, key, value }, own) {
-      for (const data of value as unknown[]) enrich(madeAt(key, timeMs, data), own)
-    },
+    ...timedLookups(state, enrich),
   }
 }
 

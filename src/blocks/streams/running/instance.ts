@@ -22,6 +22,7 @@ import { type Input, ShuffleInput } from './inputs.ts'
 import { type FoundTopic, Outputs } from './outputs.ts'
 import { isSameProgress, JointProgress, lowest, type Progress, progressAt } from './progress.ts'
 import { isAheadOfOthers } from './source-alignment.ts'
+import type { AwaitCalls } from '../graph.ts'
 import { SourceInput } from './source-input.ts'
 import { StageWork } from './stage-work.ts'
 import { isTimeNeeded } from './time-demand.ts'
@@ -35,6 +36,7 @@ export interface InstanceParts extends JobParts {
   readonly commits: Commits
   readonly saved: Checkpoint
   readonly runs: RunStack
+  readonly awaitCalls: AwaitCalls
   /** The newest that this process has. */
   view(): JobView
   /** It is to go on in this process. */

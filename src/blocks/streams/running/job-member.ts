@@ -24,6 +24,7 @@ import {
 import type { Stage } from '../jobs/plan.ts'
 import { RunStack } from '../state/run-stack.ts'
 import type { JobSettings } from '../stream-options.ts'
+import { callsAwaiter } from './await-calls.ts'
 import { UserFailure } from './bad-events.ts'
 import { Commits } from './commits.ts'
 import { firstCheckpoint } from './first-checkpoint.ts'
@@ -52,6 +53,8 @@ export class JobMember {
   readonly #key: string
   readonly #ended = new AbortController()
   readonly #over: LinkedSignal
+  /** Fires when slow calls may no longer hold this member back. */
+  readonly #stopping: LinkedSignal
   readonly #running = new Set<Instance>()
   #view: JobView
   /** Its place among the members, and how many they are. */
@@ -63,6 +66,7 @@ export class JobMember {
     this.#key = parts.keys.members + randomId(parts.world)
     this.#view = new JobView(parts.keys, new Map())
     this.#over = new LinkedSignal([this.#ended.signal, parts.leaving, parts.lease.lost])
+    this.#stopping = new LinkedSignal([this.#ended.signal, parts.closing, parts.lease.lost])
     this.#over.signal.addEventListener('abort', () => this.#wake())
   }
 
@@ -81,6 +85,7 @@ export class JobMember {
     } catch (error) {
       this.#ended.abort(error)
     }
+    this.#stopping.release()
     await lease.release({ timeoutMs: 1_000 }).catch(() => {})
     if (!leaving.aborted && signal.reason !== 'over') throw signal.reason
   }
@@ -162,7 +167,8 @@ export class JobMember {
     const { job } = this.#view
     const stage = stages.find(({ record }) => record === id.stage) as Stage
     await withShelf(shelfOf(this.#parts, job, id), async (shelf) => {
-      const parts = { ...this.#parts, job, stage, id, shelf, token }
+      const awaitCalls = callsAwaiter(this.#parts, keys.name, this.#stopping.signal)
+      const parts = { ...this.#parts, job, stage, id, shelf, token, awaitCalls }
       const last = kv === undefined ? await firstCheckpoint(parts) : recordIn<Checkpoint>(kv)
       const commits = new Commits(parts, last)
       const saved = await commits.recover()

@@ -3,7 +3,7 @@ import type { NewRecord, TopicSettings } from '../../../core/contracts/log.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { Outgoing } from '../../topics/message-format.ts'
 import type { Changes, Target } from '../../topics/transaction-draft.ts'
-import { chained, type WaitingStep } from '../graph.ts'
+import { type AwaitCalls, chained, type WaitingStep } from '../graph.ts'
 import { type Checkpoint, type JobView, shuffleTopic } from '../jobs/job-records.ts'
 import type { Outlet } from '../jobs/plan.ts'
 import type { Emit, KeyedEvent, StreamEvent } from '../stream-event.ts'
@@ -21,6 +21,7 @@ export interface OutputParts {
   readonly world: World
   readonly settings: JobSettings
   readonly lostEvents: LostEvents
+  readonly awaitCalls: AwaitCalls
   readonly outlets: readonly Outlet[]
   readonly partition: number
   readonly topics: ReadonlyMap<object, FoundTopic>
@@ -105,9 +106,9 @@ export class Outputs {
   }
 
   #port(port: Outlet['port']): Emit {
-    const { world, lostEvents } = this.#parts
+    const { world, lostEvents, awaitCalls } = this.#parts
     const reject = (event: StreamEvent, error: unknown): void => lostEvents.reject(event, error)
-    const context = { world, reject, waiting: this.#waiting }
+    const context = { world, reject, awaitCalls, waiting: this.#waiting }
     const outlets = this.#parts.outlets.filter((outlet) => outlet.port === port)
     const emits = outlets.map(({ steps, to }) =>
       chained(steps, 'sink' in to ? this.#sink(to.sink) : this.#shuffle(to), context),

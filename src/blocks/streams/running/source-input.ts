@@ -6,7 +6,7 @@ import type { MessageFormat } from '../../topics/message-format.ts'
 import { partitionOfKey } from '../../topics/murmur2.ts'
 import type { PartitionReader } from '../../topics/partition-reader.ts'
 import type { TopicMessage } from '../../topics/topic-types.ts'
-import { chained, type Step, type WaitingStep } from '../graph.ts'
+import { type AwaitCalls, chained, type Step, type WaitingStep } from '../graph.ts'
 import type { InputCheckpoint } from '../jobs/job-records.ts'
 import { checkedTimeMs, type Emit, endOfTime, type StreamEvent } from '../stream-event.ts'
 import type { SourceSettings } from '../stream-options.ts'
@@ -20,6 +20,7 @@ export interface SourceParts extends InputParts {
   readonly settings: SourceSettings
   readonly steps: readonly Step[]
   readonly lostEvents: LostEvents
+  readonly awaitCalls: AwaitCalls
   /** Of the steps that come after its own. */
   batchMax(): number
   /** See `isTimeNeeded`. */
@@ -70,11 +71,12 @@ export class SourceInput implements Input {
     this.#emit = chained(parts.steps, (event) => this.#taken.push(event), {
       world,
       reject,
+      awaitCalls: parts.awaitCalls,
       waiting: this.#waiting,
     })
-    const decode = (bytes: Uint8Array | undefined): ReturnType<typeof format.decode> => {
+    const decode: typeof format.decode = (bytes, headers) => {
       try {
-        const decoded = format.decode(bytes)
+        const decoded = format.decode(bytes, headers)
         return decoded instanceof Promise
           ? decoded.catch((error: unknown) => ({ data: new Undecoded(bytes, error) }))
           : decoded
