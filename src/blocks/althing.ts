@@ -10,6 +10,8 @@ import { detached } from '../core/base/async-context.ts'
 import type { Duration } from '../core/base/duration.ts'
 import { lateModule } from '../core/base/late-module.ts'
 import { invalidArgument, refusal } from '../core/contracts/errors.ts'
+import { isPermanent } from '../core/contracts/background-failure.ts'
+import { upkeepDuty } from '../core/serverless/upkeep-duty.ts'
 import { durationArgument } from '../core/contracts/duration-argument.ts'
 import { warnOfNoEffect } from '../core/contracts/known-options.ts'
 import type { Log } from '../core/contracts/log.ts'
@@ -343,6 +345,7 @@ async function observersOf(
   }
 }
 
+const upkeepEveryMs = 60_000
 const thisProgram = `${hostname()}, process ${process.pid}`
 
 // eslint-disable-next-line @typescript-eslint/no-unsafe-declaration-merging -- a getter for each block is defined below
@@ -432,6 +435,7 @@ export class Althing {
       const starts = load && ((await lateModule(load)) as StoredStarts)
       return (await starts?.deliverStoredStarts(this.#parts, ...asked)) === true
     })
+    shifts?.add(upkeepDuty(world, upkeepEveryMs, (signal) => this.#makeForUpkeep(signal)))
     this.#overloadReports = reportPlaces(this.#parts, this.#parts.program)
     this.#tracing = options.startTracer?.(this.#parts)
   }
@@ -445,6 +449,19 @@ export class Althing {
     const made = this.#made.get(name) ?? this.#make(blocks[name])
     this.#made.set(name, made)
     return made
+  }
+
+  /** An invocation that only calls `work()` has not used the blocks whose housekeeping is due. */
+  async #makeForUpkeep(signal: AbortSignal): Promise<void> {
+    for (const name of Object.keys(blocks) as BlockName[]) {
+      const service = blocks[name]
+      if (!('hasUpkeep' in service) || this.#made.has(name)) continue
+      try {
+        if (await service.hasUpkeep(this.#parts, signal)) this.#block(name)
+      } catch (error) {
+        if (!isPermanent(error)) throw error
+      }
+    }
   }
 
   #make(service: (typeof blocks)[BlockName]): { close(): Promise<void> } {

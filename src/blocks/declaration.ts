@@ -64,6 +64,8 @@ interface ServiceDeclaration {
   needs(): Requirements
   /** Called at the first use. The service is closed with the store. */
   create(parts: BlockParts): { close(): Promise<void> }
+  /** Whether the store has housekeeping for it. `work()` then creates the service, even if this process has not used it. */
+  hasUpkeep?(parts: BlockParts, signal: AbortSignal): Promise<boolean>
 }
 
 /**

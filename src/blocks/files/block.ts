@@ -2,6 +2,7 @@ import type { Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { Block } from '../declaration.ts'
 import type { LateCommand, ServerModule } from '../late-parts.ts'
+import { hasDueGarbage } from './due-garbage.ts'
 import { fileInventory } from './file-inventory.ts'
 import { fileRequirements, FileService } from './file-service.ts'
 import { blobAdapters } from './adapters/blob-adapters.ts'
@@ -24,6 +25,7 @@ export const files = {
     files: {
       needs: () => fileRequirements,
       create: (parts) => new FileService(parts),
+      hasUpkeep: (parts, signal) => hasDueGarbage(parts, signal),
     },
   },
   adapters: { files: () => blobAdapters },

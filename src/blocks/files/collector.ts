@@ -22,6 +22,7 @@ import {
 } from './records.ts'
 import { readKeys } from './store-view.ts'
 import { eachAtOnce, pagesOf } from './tree-walk.ts'
+import { assertRightBlobs } from './wrong-blobs.ts'
 
 export interface CollectorParts {
   readonly store: Store
@@ -42,6 +43,8 @@ export class Collector {
   readonly #store: Store
   readonly #signal: AbortSignal
   readonly #failures: unknown[] = []
+  /** It deletes only blobs that are garbage in every copy of the store. */
+  #isCautious = false
 
   constructor(parts: CollectorParts, signal: AbortSignal) {
     this.#parts = parts
@@ -49,12 +52,26 @@ export class Collector {
     this.#signal = signal
   }
 
-  /** A part that fails holds up no other, and stays for the next pass. The first failure is thrown at the end. */
-  async run(sweepsAll: boolean): Promise<void> {
+  /**
+   * A part that fails holds up no other, and stays for the next pass. The first failure is thrown at the end.
+   * `due` is for a process that has changed nothing. Its store may be a clone that is only read, and shares the original's blobs.
+   */
+  async run(scope: 'all' | 'routine' | 'due'): Promise<void> {
     const { world, space, keepDeletedMs } = this.#parts
-    if ((await (await space.bucket()).pairing?.renew()) === false) return world.logger.log('warn', postponed)
+    const bucket = await space.bucket()
+    if (scope === 'due') {
+      await assertRightBlobs(this.#store, bucket, this.#signal)
+      if ((await bucket.pairing?.check()) === false) return
+      this.#isCautious = bucket.pairing !== undefined
+    } else if ((await bucket.pairing?.renew()) === false) return world.logger.log('warn', postponed)
     const nowMs = world.clock.wallMs()
     await this.#collect({ key: fileKeys.allGarbage.key, end: fileKeys.garbage(nowMs - keepDeletedMs + 1) })
+    if (scope !== 'due') await this.#collectRest(nowMs, scope === 'all')
+    if (this.#failures.length > 0) throw this.#failures[0]
+  }
+
+  async #collectRest(nowMs: number, sweepsAll: boolean): Promise<void> {
+    const { keepDeletedMs } = this.#parts
     // From a clock that was ahead.
     await this.#collect({ key: fileKeys.garbage(nowMs + keepDeletedMs + 1), end: fileKeys.allGarbage.end })
     await this.#sweepEndedSessions()
@@ -65,7 +82,6 @@ export class Collector {
       const value = bytesFromText(String(nowMs))
       await this.#store.txn({ then: [{ op: 'put', key: fileKeys.swept, value }] }, { signal: this.#signal })
     }
-    if (this.#failures.length > 0) throw this.#failures[0]
   }
 
   async #collect(span: KeySpan): Promise<void> {
@@ -142,7 +158,7 @@ export class Collector {
       const slots = before.map(({ length, isFree }, slot) => ({ length, isFree: isFree || freed.has(slot) }))
       const usedBytes = slots.reduce((sum, { length, isFree }) => sum + (isFree ? 0 : length), 0)
       const pack = { blob, slots }
-      if (usedBytes > 0 && usedBytes * 2 < offsetOf(pack, slots.length)) {
+      if (!this.#isCautious && usedBytes > 0 && usedBytes * 2 < offsetOf(pack, slots.length)) {
         if (await this.#rewrite(upload, kv, pack)) return
         continue
       }

@@ -1,10 +1,7 @@
 import { withTimeout } from '../../core/block/call-limit.ts'
 import { type Listing, pagedListing } from '../../core/contracts/listing.ts'
 import { createHash } from 'node:crypto'
-import { forUpkeep } from '../../core/contracts/beat.ts'
 import { eachWithAnySignal } from '../../core/base/any-signal.ts'
-import { detached } from '../../core/base/async-context.ts'
-import { backoffMs } from '../../core/base/backoff.ts'
 import { decodeText } from '../../core/base/decode-text.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { checkConditions, spanOf } from '../../core/contracts/blob-arguments.ts'
@@ -14,17 +11,18 @@ import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument, isAlthingError, refusal, ifError } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { beginOperation, bytesAttribute } from '../../core/contracts/tracing.ts'
-import { closedOr, pause, untilAborted } from '../../core/contracts/waiting.ts'
+import { closedOr, untilAborted } from '../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
 import { lockRequirements, LockService } from '../locks/lock.ts'
 import { leaseTtlMs, randomId } from '../../core/block/names.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
-import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { BlobSpace } from './blob-space.ts'
 import { treeParts, type TreeParts } from './buckets/tree-parts.ts'
 import { checkData } from './byte-source.ts'
+import { CollectionSchedule } from './collection-schedule.ts'
+import { keepDeletedMsDefault } from './due-garbage.ts'
 import { Collector, type CollectorParts } from './collector.ts'
 import { Committer } from './committer.ts'
 import { DirectoryChanges } from './directory-changes.ts'
@@ -90,12 +88,17 @@ export interface FileServiceOptions extends ServiceOptions {
   readonly ttl?: Duration
   /** How long deleted or replaced contents stay available to reads in flight. Default: 10 minutes. */
   readonly keepDeletedFor?: Duration
-  /** How often garbage collection runs, starting with this process's first change. Default: 1 minute. */
+  /** How often garbage collection runs. Default: 1 minute. */
   readonly collectEvery?: Duration
 }
 
 const mebibyte = 1024 * 1024
-const defaults = { blockSize: 64 * mebibyte, ttl: '30s', keepDeletedFor: '10m', collectEvery: '1m' } as const
+const defaults = {
+  blockSize: 64 * mebibyte,
+  ttl: '30s',
+  keepDeletedFor: keepDeletedMsDefault,
+  collectEvery: '1m',
+} as const
 const readBytesMax = 1024 * mebibyte
 const readAttemptsMax = 10
 
@@ -105,7 +108,6 @@ const readAttemptsMax = 10
  */
 export class FileService extends Service {
   readonly #ttlMs: number
-  readonly #collectEveryMs: number
   readonly #stamps: Stamps
   readonly #space: BlobSpace
   readonly #committer: Committer
@@ -114,7 +116,7 @@ export class FileService extends Service {
   readonly #directories: DirectoryChanges
   readonly #locks: LockService
   readonly #collectorParts: CollectorParts
-  #collecting: Promise<void> | undefined
+  readonly #collection: CollectionSchedule
 
   constructor(options: FileServiceOptions) {
     super('files', fileRequirements, options, [FileWriter])
@@ -125,7 +127,7 @@ export class FileService extends Service {
       'keepDeletedFor',
       options.keepDeletedFor ?? defaults.keepDeletedFor,
     )
-    this.#collectEveryMs = durationArgument('collectEvery', options.collectEvery ?? defaults.collectEvery, 10)
+    const everyMs = durationArgument('collectEvery', options.collectEvery ?? defaults.collectEvery, 10)
     this.#ttlMs = leaseTtlMs('ttl', options.ttl ?? defaults.ttl)
     const openBlobs = options.openBlobs ?? (() => store.openBlobs?.() ?? Promise.reject(noBlobs()))
     const stamps = createStamps(world)
@@ -142,8 +144,10 @@ export class FileService extends Service {
     this.#directories = new DirectoryChanges(store, committer, stamps)
     this.#locks = new LockService({ store, world, keeper, accept: options.accept })
     this.#collectorParts = { store, world, space, reader, keepDeletedMs }
+    const timing = { locks: this.#locks, ttlMs: this.#ttlMs, everyMs, closing }
+    this.#collection = new CollectionSchedule({ ...this.#collectorParts, ...timing })
     this.held.set(space, async () => {
-      await Promise.allSettled([this.#locks.close(), this.#collecting])
+      await Promise.allSettled([this.#locks.close(), this.#collection.ended])
       await space.close()
     })
   }
@@ -416,7 +420,7 @@ export class FileService extends Service {
   /** Runs garbage collection now, deleting expired and orphaned blobs. It also runs in the background. */
   async collect(options: FileCallOptions = {}): Promise<void> {
     checkOptions(options)
-    await this.#within(options, (signal) => new Collector(this.#collectorParts, signal).run(true))
+    await this.#within(options, (signal) => new Collector(this.#collectorParts, signal).run('all'))
   }
 
   /** Internal access for the S3 endpoint. Applications should not call this. */
@@ -503,6 +507,7 @@ export class FileService extends Service {
   }
 
   #within<T>(options: FileCallOptions, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    this.#collection.used(false)
     return withTimeout(this.world, options, (signal) => this.whileOpen(signal, work))
   }
 
@@ -511,29 +516,8 @@ export class FileService extends Service {
   }
 
   #change<T>(options: FileCallOptions, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    this.#collecting ??= detached(() => this.#keepCollecting())
+    this.#collection.used(true)
     return this.#within(options, work)
-  }
-
-  /** The lock only saves double work. The first pass comes soon, for programs that do not run long. */
-  async #keepCollecting(): Promise<void> {
-    const { world, closing: signal } = this
-    const every = { minMs: this.#collectEveryMs, maxMs: this.#collectEveryMs }
-    await pause(world, Math.min(1_000, every.minMs), signal)
-    while (!signal.aborted) {
-      try {
-        const lock = await this.#locks.tryAcquire('althing/files/collector', { ttl: this.#ttlMs, signal })
-        try {
-          if (lock !== null) await new Collector(this.#collectorParts, signal).run(false)
-        } finally {
-          await lock?.release()
-        }
-      } catch (error) {
-        if (signal.aborted || isAlthingError(error, 'closed')) return
-        reportFailure(world, 'could not reclaim the space of deleted files; retrying in the next pass', error)
-      }
-      await pause(forUpkeep(world), backoffMs(world.random, every, 0), signal)
-    }
   }
 }
 

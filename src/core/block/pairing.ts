@@ -56,9 +56,9 @@ export class Pairing {
     this.#options = options
   }
 
-  /** Takes nothing from another store. Rejects with `conflict` if the sides have diverged. */
-  async check(): Promise<void> {
-    await this.#run('check')
+  /** Takes nothing from another store. Rejects with `conflict` if the sides have diverged. False as for {@link renew}. */
+  check(): Promise<boolean> {
+    return this.#run('check')
   }
 
   /**

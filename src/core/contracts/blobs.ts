@@ -121,8 +121,8 @@ export interface PutPartOptions extends CallOptions {
 
 export interface PutBlobOptions extends PutPartOptions, BlobAttributes, BlobConditions {
   /**
-   * Rejects the write if this token is stale (see {@link Blobs.raiseFence}). Engines without fencing ignore
-   * it.
+   * Rejects the write if this token is stale (see {@link Blobs.raiseFence}). Without fencing, `openBlobs`
+   * refuses it.
    */
   readonly fence?: BlobFence
 }

@@ -3,11 +3,14 @@ import { decorated } from '../../../core/base/decorated.ts'
 import type { BlobInfo, BlobList, Blobs, ListBlobsOptions } from '../../../core/contracts/blobs.ts'
 import { type Listing, pagedListing } from '../../../core/contracts/listing.ts'
 import { callOptions, callNames } from '../../../core/contracts/call-options.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import { fileBlobsPrefix } from '../../../core/contracts/file-marks.ts'
+import { refuseFence } from '../../../core/contracts/known-options.ts'
 import { makeSendable } from '../sendable-body.ts'
 
 /** The result of `openBlobs`. */
 export interface OpenBlobs extends Blobs {
-  /** Lists blobs, sorted by key. `await` gives one page, and `for await` every blob. */
+  /** Lists blobs, sorted by key, without the contents of files. `await` gives one page, and `for await` every blob. */
   list(options?: ListBlobsOptions): Listing<BlobInfo, BlobList>
 }
 
@@ -31,18 +34,43 @@ const calls = {
   locate: [1],
 } satisfies Partial<Record<keyof Blobs, [number, ...string[]]>>
 
+const changes: ReadonlySet<string> = new Set(['put', 'delete', 'beginUpload'])
+const ownPrefix = fileBlobsPrefix()
+
+function refuseOwnBlob(key: unknown): void {
+  if (typeof key !== 'string' || !key.startsWith(ownPrefix)) return
+  const message = `cannot change the blob '${key}': althing.files keeps its contents under ${ownPrefix}. Instead, change or remove the file`
+  throw refusal('invalid-argument', message, { field: 'key', block: 'files' })
+}
+
+/** Leaves out the contents of files, unless the prefix asks for them. So a loop that deletes all blobs spares them. */
+function usersBlobs(list: Blobs['list']): Blobs['list'] {
+  return async (options) => {
+    let page = await list(options)
+    if (options?.prefix?.startsWith(ownPrefix) === true) return page
+    for (;;) {
+      const blobs = page.blobs.filter(({ key }) => !key.startsWith(ownPrefix))
+      // Only the last page may be empty.
+      if (blobs.length + page.prefixes.length > 0 || page.next === undefined) return { ...page, blobs }
+      page = await list({ ...options, after: page.next })
+    }
+  }
+}
+
 /** Applies the conventions of public calls, so that no engine has to. */
 export function publicBlobs(blobs: Blobs): OpenBlobs {
   const checked: Partial<Blobs> = {}
   for (const [name, [at, ...own]] of Object.entries(calls)) {
     const known = [...own, ...callNames]
     const call = async (...given: (object | undefined)[]): Promise<unknown> => {
+      if (changes.has(name)) refuseOwnBlob(given[0])
       given[at] = callOptions(given[at], known)
+      if (blobs.raiseFence === undefined) refuseFence(given[at] as object)
       return await Reflect.get(blobs, name)(...given.map((each) => unlessTruncated(each)))
     }
     if (Reflect.get(blobs, name) !== undefined) Reflect.set(checked, name, call)
   }
-  const page = checked.list as Blobs['list']
+  const page = usersBlobs(checked.list as Blobs['list'])
   const list: OpenBlobs['list'] = (options) =>
     pagedListing(
       () => page(options),

@@ -1,0 +1,92 @@
+import { detached } from '../../core/base/async-context.ts'
+import { backoffMs } from '../../core/base/backoff.ts'
+import { isPermanent, reportFailure } from '../../core/contracts/background-failure.ts'
+import { forUpkeep } from '../../core/contracts/beat.ts'
+import { isAlthingError } from '../../core/contracts/errors.ts'
+import { pause } from '../../core/contracts/waiting.ts'
+import { upkeepDuty } from '../../core/serverless/upkeep-duty.ts'
+import type { LockService } from '../locks/lock.ts'
+import { Collector, type CollectorParts } from './collector.ts'
+import { hasDueGarbage } from './due-garbage.ts'
+
+export interface ScheduleParts extends CollectorParts {
+  readonly locks: LockService
+  readonly ttlMs: number
+  readonly everyMs: number
+  readonly closing: AbortSignal
+}
+
+/**
+ * When a process collects garbage. One that has changed files makes whole passes. Any other only deletes what is due, and
+ * stops for good if it may not. A serverless client has no timer: it collects in `work()`, and when it uses files.
+ */
+export class CollectionSchedule {
+  readonly #parts: ScheduleParts
+  /** Only in a serverless client. */
+  readonly #look: (() => Promise<unknown>) | undefined
+  #running: Promise<unknown> | undefined
+  #rest = new AbortController()
+  #hasChanged = false
+  #isRefused = false
+
+  constructor(parts: ScheduleParts) {
+    const { world, everyMs, closing } = parts
+    this.#parts = parts
+    if (world.shifts === undefined) {
+      closing.addEventListener('abort', () => this.#rest.abort())
+      this.#running = detached(() => this.#keepCollecting())
+      return
+    }
+    const duty = upkeepDuty(world, everyMs, () => (this.#running = this.#pass()))
+    closing.addEventListener('abort', world.shifts.add(duty))
+    this.#look = () => duty.look(closing)
+  }
+
+  /** Resolves after `closing`, once no pass runs. */
+  get ended(): Promise<unknown> | undefined {
+    return this.#running
+  }
+
+  /** Call it with each read or change of files. */
+  used(isChange: boolean): void {
+    if (isChange && !this.#hasChanged) {
+      this.#hasChanged = true
+      this.#rest.abort()
+    }
+    if (this.#look !== undefined) void detached(this.#look)
+  }
+
+  /** A pass comes soon after the start and after the first change, for programs that do not run long. */
+  async #keepCollecting(): Promise<void> {
+    const { world, everyMs, closing } = this.#parts
+    while (!closing.aborted) {
+      const { signal } = (this.#rest = new AbortController())
+      await pause(world, Math.min(1_000, everyMs), signal)
+      while (!signal.aborted && (await this.#pass()))
+        await pause(forUpkeep(world), backoffMs(world.random, { minMs: everyMs, maxMs: everyMs }, 0), signal)
+      if (!signal.aborted) return
+    }
+  }
+
+  /** The lock only saves double work. Returns false if the store is closed, and never rejects. */
+  async #pass(): Promise<boolean> {
+    const { world, locks, ttlMs, keepDeletedMs, closing: signal } = this.#parts
+    const isWriter = this.#hasChanged
+    try {
+      if (!isWriter && (this.#isRefused || !(await hasDueGarbage(this.#parts, signal, keepDeletedMs))))
+        return true
+      const lock = await locks.tryAcquire('althing/files/collector', { ttl: ttlMs, signal })
+      try {
+        if (lock !== null) await new Collector(this.#parts, signal).run(isWriter ? 'routine' : 'due')
+      } finally {
+        await lock?.release()
+      }
+    } catch (error) {
+      if (signal.aborted || isAlthingError(error, 'closed')) return false
+      if (!isWriter && (isPermanent(error) || isAlthingError(error, 'conflict'))) this.#isRefused = true
+      else
+        reportFailure(world, 'could not reclaim the space of deleted files; retrying in the next pass', error)
+    }
+    return true
+  }
+}

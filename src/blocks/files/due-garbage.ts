@@ -1,0 +1,18 @@
+import type { Store } from '../../core/contracts/store.ts'
+import type { World } from '../../core/contracts/world.ts'
+import { fileKeys } from './file-keys.ts'
+
+export const keepDeletedMsDefault = 600_000
+
+/** Whether some deleted contents have been kept long enough. It costs one small read. */
+export async function hasDueGarbage(
+  { store, world }: { readonly store: Store; readonly world: World },
+  signal: AbortSignal,
+  keepDeletedMs = keepDeletedMsDefault,
+): Promise<boolean> {
+  const due = {
+    key: fileKeys.allGarbage.key,
+    end: fileKeys.garbage(world.clock.wallMs() - keepDeletedMs + 1),
+  }
+  return (await store.range({ ...due, limit: 1, keysOnly: true, skipCount: true }, { signal })).kvs.length > 0
+}
