@@ -1,5 +1,5 @@
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
-import { valueJson } from '../../core/contracts/values.ts'
+import { storedJson } from '../../core/contracts/values.ts'
 import { messageCharactersMax, messageFrame } from './session-protocol.ts'
 
 export interface KeptMessagesLimits {
@@ -79,7 +79,8 @@ export class KeptMessages {
 }
 
 function jsonOf(data: unknown): string {
-  const text = valueJson('data', data, 'quiet')
+  // Plain JSON, since the other side may be any program. A part that JSON would lose is refused.
+  const text = storedJson('data', data, 'quiet')
   if (text === '') throw invalidArgument('data', data, 'a value that JSON can hold')
   return text
 }

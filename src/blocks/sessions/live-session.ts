@@ -1,7 +1,6 @@
 import { detached } from '../../core/base/async-context.ts'
 import { exactJson } from '../../core/base/exact-json.ts'
 import { LazySignal } from '../../core/base/lazy-signal.ts'
-import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import { settledWithin } from '../../core/contracts/waiting.ts'
@@ -108,13 +107,17 @@ export class LiveSession<State> implements Session<State> {
     return this.#gone.signal
   }
 
+  get isWorking(): boolean {
+    return this.#working !== undefined
+  }
+
   get link(): ClientLink | undefined {
     return this.#link
   }
 
   send(data: unknown): void {
     if (!this.isHere) throw refusal('closed', 'the session is no longer on this worker', { session: this.id })
-    this.#kept.add(checkLoss('data', data, true))
+    this.#kept.add(data)
     if (this.#keeper.isDurable) this.change()
     else this.#release(this.#kept.last)
   }
@@ -179,6 +182,8 @@ export class LiveSession<State> implements Session<State> {
 
   /** After {@link leave}. */
   dismiss(why: 'moved' | 'ended', reason: string): void {
+    // A durable session holds messages back until they are saved, but one that has ended saves nothing more.
+    if (why === 'ended') this.#release(this.#kept.last)
     this.#link?.close(why, reason)
   }
 
@@ -251,6 +256,8 @@ export class LiveSession<State> implements Session<State> {
     const { isDurable } = this.#keeper
     while (this.#hasWork) {
       for (let next = this.#waiting[0]; next !== undefined && this.#mayWork; next = this.#waiting[0]) {
+        // After a pause, another worker may have the session before the lease's timer says so.
+        if (isDurable && !this.ownership.share.isValid) return this.#keeper.lost(this)
         await this.#receive(next)
         if (isDurable) continue
         this.#safe = this.#received

@@ -1,6 +1,7 @@
 import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
+import { interrupt } from '../../core/block/interrupt.ts'
 import { leaseTtlMs } from '../../core/block/names.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import { SessionOverview } from './session-overview.ts'
@@ -47,7 +48,7 @@ export class SessionService extends Service {
     const parts = { store, world, keeper, program: this.#program, ttlMs: this.#ttlMs }
     const leave = (closed: object): void => void this.held.delete(closed)
     const sessions = new WorkerSessions<State>(name, { ...parts, leave }, options)
-    this.held.set(sessions, () => sessions.close())
+    this.held.set(sessions, () => sessions[interrupt]())
     return sessions
   }
 

@@ -10,6 +10,7 @@ import type { World } from '../../core/contracts/world.ts'
 import type { LeaseShare, SharedLeases } from '../discovery/shared-leases.ts'
 import { type Fence, fenceCompare } from '../../core/block/fencing.ts'
 import type { EntryLeases } from '../../core/leases/entry-leases.ts'
+import { writtenAt } from '../../core/block/key-operations.ts'
 import { randomId } from '../../core/block/names.ts'
 import { followRange } from '../../core/block/range-follower.ts'
 import type { SessionKeys } from './session-keys.ts'
@@ -117,6 +118,15 @@ export class SessionStore {
       if (isUnstorable(error)) await this.end(id, ownership)
       throw error
     }
+  }
+
+  /** Keeps the saved record for longer, while a handler's changes cannot be saved yet. */
+  async extend(id: string, { fence }: Ownership): Promise<void> {
+    const { store, keys } = this.#parts
+    const [kv] = (await store.range({ key: keys.record(id) })).kvs
+    if (kv === undefined) return
+    const compare = [fenceCompare(fence), writtenAt(kv.key, kv.modRevision)]
+    await this.#txn(async () => ({ compare, then: [await this.#put(id, kv.value)] }))
   }
 
   /** Leaves the session to whoever takes it first. False when it was not this worker's any more. */

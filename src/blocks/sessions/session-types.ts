@@ -93,8 +93,8 @@ export interface Sessions<State = unknown> extends Iterable<Session<State>>, Asy
    */
   accept(socket: WorkerSocket, options?: AcceptOptions): void
   /**
-   * Stops accepting sessions, and hands the current ones to other workers. Returns how many moved, and how
-   * many were lost to slow handlers or an unreachable store.
+   * Stops accepting sessions, and hands the current ones to other workers, each once its handler has ended. Returns
+   * how many moved, and how many were lost. Do not await it inside a handler.
    */
   drain(options?: DrainOptions): Promise<{ readonly moved: number; readonly lost: number }>
   /** Like `drain()`, but hands over all sessions at once. Safe to call more than once. */

@@ -2,9 +2,12 @@ import { forUpkeep } from '../../core/contracts/beat.ts'
 import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { detached } from '../../core/base/async-context.ts'
+import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
-import { refusal } from '../../core/contracts/errors.ts'
+import { interrupt } from '../../core/block/interrupt.ts'
+import { warningIfSlow } from '../../core/block/slow-close.ts'
+import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { callListener, logUserError } from '../../core/contracts/log-user-error.ts'
 import { pause, pollUntil, WaitLimit, untilAborted } from '../../core/contracts/waiting.ts'
 import type { Timer, World } from '../../core/contracts/world.ts'
@@ -123,6 +126,9 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   accept(socket: WorkerSocket, options: AcceptOptions = {}): void {
     checkOptionNames(options, ['user', 'request'])
     const { user, request } = options
+    // It is compared when a client returns, and an object would never be the same.
+    if (typeof user === 'object' && user !== null)
+      throw invalidArgument('user', 'an object', "the user's id, as a string")
     const opener = openerOf(request)
     const link = new ClientLink(this.world, socket, opener, (frame) => void this.#open(link, frame, user))
   }
@@ -133,7 +139,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     const overMs = durationArgument('over', over)
     this.#isDraining = true
     await Promise.allSettled(this.#coming.values())
-    return await this.#handAllOver(overMs)
+    return await this.#handAllOver(overMs, true)
   }
 
   /** Called by `althing.drain()`. */
@@ -152,7 +158,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
 
   async #handAllOver(
     overMs: number,
-    awaitsHandlers = false,
+    awaitsHandlers: boolean,
   ): Promise<{ readonly moved: number; readonly lost: number }> {
     const sessions = [...this.#live.values()]
     const startMs = this.world.clock.monotonicMs()
@@ -179,7 +185,18 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     return { moved, lost: sessions.length - moved }
   }
 
-  close(): Promise<void> {
+  async close(): Promise<void> {
+    if (this.#closed === undefined)
+      await warningIfSlow(
+        this.world,
+        { sessions: this.name },
+        this.drain({ over: 0 }).then(() => {}),
+      )
+    await this[interrupt]()
+  }
+
+  /** Gives running handlers only a moment. `althing.close()` calls this for you. */
+  [interrupt](): Promise<void> {
     this.#closed ??= this.#close()
     return this.#closed
   }
@@ -223,7 +240,9 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   }
 
   async #close(): Promise<void> {
-    await this.drain({ over: 0 })
+    this.#isDraining = true
+    await Promise.allSettled(this.#coming.values())
+    await this.#handAllOver(0, false)
     this.#upkeep?.cancel()
     this.#over.abort()
     for (const session of this.#live.values()) this.lost(session)
@@ -369,11 +388,14 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
       survivesDenial: true,
       onState: ({ kvs }) => {
         const forAll = kvs.get(allKey)?.modRevision
-        if (forAll !== undefined && forAll !== heardForAll) void this.#handAllOver(overMsDefault)
+        if (forAll !== undefined && forAll !== heardForAll) void this.#handAllOver(overMsDefault, true)
         heardForAll = forAll
         for (const key of kvs.keys()) {
           const session = this.#live.get(key.slice(range.key.length))
-          if (session !== undefined) void this.#handOver(session)
+          if (session === undefined) continue
+          // Its client is back, at another worker.
+          session.aloneSinceMs = this.world.clock.monotonicMs()
+          void this.#handOver(session)
         }
       },
     }).catch((error: unknown) =>
@@ -442,7 +464,13 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
     if (link === undefined && nowMs - session.aloneSinceMs > keepMs) return session.end()
     if (link !== undefined && nowMs - link.heardMs > quietMs) link.drop()
     else if (link !== undefined && nowMs - link.spokenMs > quietMs / 4) session.tell()
-    if (this.isDurable && nowMs - session.savedMs > keepMs) session.change()
+    if (!this.isDurable || nowMs - session.savedMs <= keepMs) return
+    if (!session.isWorking) return session.change()
+    this.#store.extend(session.id, session.ownership).then(
+      () => (session.savedMs = Math.max(session.savedMs, nowMs)),
+      (error: unknown) =>
+        reportFailure(this.world, 'could not renew a durable WebSocket session; retrying', error),
+    )
   }
 
   /** A few at a time. `act` must not reject. */

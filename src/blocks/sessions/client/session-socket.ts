@@ -179,7 +179,7 @@ export class SessionSocket extends EventTarget {
     if (this.#readyState >= 2) return
     this.#readyState = 2
     const { timers } = this.#surroundings
-    this.#closing = timers.after(closeTimeoutMs, () => this.#end(1006, 'no answer'))
+    this.#endUnlessConnected()
     // As with WebSockets, who listens from now on hears it.
     timers.after(0, () => {
       if (this.#session === undefined && this.#kept.characters === 0) this.#end(closeCodes.ended, '')
@@ -193,6 +193,14 @@ export class SessionSocket extends EventTarget {
     options?: Parameters<EventTarget['addEventListener']>[2],
   ): void {
     super.addEventListener(type, listener as (event: Event) => void, options)
+  }
+
+  /** A connected worker may take any time for the last messages. The heartbeat notices a dead one. */
+  #endUnlessConnected(): void {
+    this.#closing?.cancel()
+    this.#closing = this.#surroundings.timers.after(closeTimeoutMs, () => {
+      if (!this.#isConnected) this.#end(1006, 'no answer')
+    })
   }
 
   async #connect(): Promise<void> {
@@ -335,6 +343,7 @@ export class SessionSocket extends EventTarget {
   /** Comes back at once where another worker has the session; else at a random moment, and ever later. */
   #lost(code: number): void {
     if (this.#readyState === 3) return
+    if (this.#readyState === 2 && this.#isConnected) this.#endUnlessConnected()
     this.#disconnected()
     const { timers, random } = this.#surroundings
     const spreadMs = code === closeCodes.moved ? 0 : random.float() * this.#spreadMs
