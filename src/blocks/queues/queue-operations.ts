@@ -24,6 +24,7 @@ import { formatTime } from '../../core/base/format-time.ts'
 import { deleteKey, isPresent } from '../../core/block/key-operations.ts'
 import { keySegment, nameOfSegment } from '../../core/block/names.ts'
 import { noSuchName } from '../../core/contracts/no-such-name.ts'
+import { ownerOf } from '../../core/contracts/own-names.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import { type QueueLink, withLinks } from './queue-link.ts'
 import { changeRate, rateScopes, readRates, resetRate } from './queue-rates.ts'
@@ -33,9 +34,12 @@ export const about = 'inspect job queues; add, replay, cancel or delete jobs'
 
 const counts = z.object({ added: z.number(), completed: z.number(), failed: z.number() })
 
+const keptBy = z.string().optional().describe("for one of Althing's own queues: workflows, caches or endings")
+
 const queueSummary = z
   .object({
     name: z.string(),
+    keptBy,
     waiting: whole.describe('jobs that are ready to start'),
     delayed: whole.optional().describe('jobs scheduled for later'),
     active: whole,
@@ -161,6 +165,7 @@ export const operations = {
     summary: 'show one job with its data, its progress and its last failure',
     input: { name, id },
     answer: jobDetails.extend({
+      keptBy,
       startedBy: workLink.optional().describe('the work that added the job'),
       after: z.array(workLink).optional().describe('the jobs that it waits for'),
     }),
@@ -172,6 +177,7 @@ export const operations = {
       }
       return {
         ...found,
+        keptBy: ownerOf('queue', name)?.block,
         startedBy,
         after: after?.map((each) => ({ kind: 'job' as const, name, id: nameOfSegment(each) })),
       }

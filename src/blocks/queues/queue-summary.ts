@@ -1,6 +1,7 @@
 import { recordIn } from '../../core/block/key-operations.ts'
 import { byCreation } from '../../core/block/range-pages.ts'
 import type { JobQuery, StoredJob } from '../../core/contracts/job-store.ts'
+import { ownerOf } from '../../core/contracts/own-names.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import type { MemberRecord } from './claims/membership.ts'
 import { catchUp } from './inbox.ts'
@@ -13,6 +14,8 @@ import type { QueueLink } from './queue-link.ts'
 export interface QueueSummary {
   /** The queue's name. */
   readonly name: string
+  /** For one of Althing's own queues: `workflows`, `caches` or `endings`. */
+  readonly keptBy?: string | undefined
   /** The number of jobs that are ready to start. */
   readonly waiting: number
   /** The number of jobs scheduled for later. */
@@ -65,9 +68,11 @@ export async function summaryOf(link: QueueLink, call: CallOptions): Promise<Que
     ...unmoved.map(dueMsOf),
     ...first.map((job) => (isPostponed(job) ? job.atMs : dueMsOf(headerIn(job.body)))),
   )
+  const owner = ownerOf('queue', keys.name)
   const [oldest] = byCreation(members.kvs)
   return {
     name: keys.name,
+    ...(owner && { keptBy: owner.block }),
     waiting: counts.waiting - retrying.waiting + counts.blocked + due + inInbox - early,
     delayed: Math.max(0, counts.delayed - retrying.delayed - due) + early,
     active: counts.active,

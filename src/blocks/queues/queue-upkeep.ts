@@ -33,27 +33,14 @@ export function startUpkeep(
     void resolving.follow(link.keys.range('after/due'))
   })
   void new Repeats(link, member, repeats).follow()
-  const bounds = () => {
-    const { most, forMs } = settingsFrom(stated()).results
-    return { keep: most, ageMs: Math.ceil(forMs) }
-  }
   let completed = 0
   const sweeping = member.chore(() => dependencies.sweep())
-  const trimming = member.chore(async () => {
-    const { keep, ageMs } = bounds()
-    const isSized = stated()['results.max'] === undefined
-    if (isSized && completed <= keep) await link.trim('completed', { ageMs })
-    else
-      await link.trim('completed', {
-        keep: isSized ? Math.max(keep, await resultsThatFit(link)) : keep,
-        ageMs,
-      })
-  })
+  const trimming = member.chore(() => trimResults(link, stated(), completed))
   const trimmingCancelled = member.chore(async () => {
     // Without its record, a cancelled job would count as completed for those that wait for it.
     await emptyInbox(link)
     await dependencies.resolve(member.signal)
-    if ((await link.trim('cancelled', bounds())) > 0) await noteForgotten(link)
+    if ((await link.trim('cancelled', boundsOf(stated()))) > 0) await noteForgotten(link)
   })
   const { clock } = link.world
   let sweepAtMs = clock.monotonicMs() + ownerSweepMs
@@ -79,6 +66,18 @@ export function startUpkeep(
     if (completed > 0) trimming.request()
     if (counts.cancelled > 0) trimmingCancelled.request()
   }
+}
+
+function boundsOf(stated: StatedSettings): { readonly keep: number; readonly ageMs: number } {
+  const { most, forMs } = settingsFrom(stated).results
+  return { keep: most, ageMs: Math.ceil(forMs) }
+}
+
+async function trimResults(link: QueueLink, stated: StatedSettings, count: number): Promise<void> {
+  const { keep, ageMs } = boundsOf(stated)
+  if (stated['results.max'] !== undefined) await link.trim('completed', { keep, ageMs })
+  else if (count <= keep) await link.trim('completed', { ageMs })
+  else await link.trim('completed', { keep: Math.max(keep, await resultsThatFit(link)), ageMs })
 }
 
 /** Goes by the size of the newest results. */

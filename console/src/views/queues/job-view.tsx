@@ -35,7 +35,7 @@ export function JobView({ queue, id }: { readonly queue: string; readonly id: st
         {job ? (
           <>
             <StateBadge state={job.state} />
-            <Orders queue={queue} job={job} onOrder={setOrder} />
+            <Orders job={job} onOrder={setOrder} />
           </>
         ) : null}
       </div>
@@ -50,11 +50,9 @@ export function JobView({ queue, id }: { readonly queue: string; readonly id: st
 }
 
 function Orders({
-  queue,
-  job: { id, state, data },
+  job: { id, state, data, keptBy },
   onOrder,
 }: {
-  readonly queue: string
   readonly job: JobDetails
   readonly onOrder: (order: QueueOrder) => void
 }) {
@@ -63,7 +61,7 @@ function Orders({
   return (
     <span class="actions button-row">
       {kinds
-        .filter((kind) => isAllowed(queue, kind))
+        .filter((kind) => isAllowed(keptBy, kind))
         .map((kind) => (
           <button
             key={kind}

@@ -1,5 +1,4 @@
 import { useEffect, useState } from 'preact/hooks'
-import { ownerOf } from '../../../../src/core/contracts/own-names.ts'
 import { blocks } from '../../api/blocks.ts'
 import type { JobState } from '../../api/types.ts'
 import { Dialog } from '../../parts/dialog.tsx'
@@ -29,12 +28,9 @@ interface Matches {
 const shownIdsMax = 10
 
 /** The server refuses to cancel, change or delete the jobs of Althing's own queues. */
-export function isAllowed(queue: string, kind: QueueOrder['kind']): boolean {
-  const owner = ownerOf('queue', queue)
+export function isAllowed(keptBy: string | undefined, kind: QueueOrder['kind']): boolean {
   return (
-    owner === undefined ||
-    kind.startsWith('replay') ||
-    (owner.block === 'endings' && kind.startsWith('purge'))
+    keptBy === undefined || kind.startsWith('replay') || (keptBy === 'endings' && kind.startsWith('purge'))
   )
 }
 

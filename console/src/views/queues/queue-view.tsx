@@ -43,7 +43,11 @@ export function QueueView({ name }: { readonly name: string }) {
           value={text}
           onInput={(event) => setText(event.currentTarget.value)}
         />
-        <Orders name={name} state={chosen} onOrder={(kind) => setOrder({ kind, state: chosen, contains })} />
+        <Orders
+          keptBy={queue?.keptBy}
+          state={chosen}
+          onOrder={(kind) => setOrder({ kind, state: chosen, contains })}
+        />
       </div>
       {queue === undefined ? null : (
         <JobTable key={`${state} ${contains} ${changes}`} name={name} state={chosen} contains={contains} />
@@ -100,11 +104,11 @@ function QueueHead({
 
 /** What can be done with all jobs that are shown, and with those on further pages. */
 function Orders({
-  name,
+  keptBy,
   state,
   onOrder,
 }: {
-  readonly name: string
+  readonly keptBy: string | undefined
   readonly state: JobState | undefined
   readonly onOrder: (kind: 'replayAll' | 'purgeAll' | 'cancelAll') => void
 }) {
@@ -113,7 +117,7 @@ function Orders({
   return (
     <span class="button-row">
       {kinds
-        .filter((kind) => isAllowed(name, kind))
+        .filter((kind) => isAllowed(keptBy, kind))
         .map((kind) => (
           <button
             key={kind}

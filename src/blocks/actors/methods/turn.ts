@@ -204,7 +204,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
     assertKnownOptions(settings, ['id', 'key', 'delay', 'at', 'priority', 'timeout', 'onEnd'])
     if (settings.timeout !== undefined) durationArgument('timeout', settings.timeout, 1)
     checkedPriority(settings.priority)
-    const { notBeforeMs } = startTimeOf(settings, this.#silo.world.clock.wallMs(), 'workflow')
+    const { notBeforeMs } = startTimeOf(settings, this.#silo.world.clock.wallMs())
     const stored = { ...settings, delay: undefined, at: notBeforeMs }
     this.#start('workflow', workflow?.name, input, stored)
   }
