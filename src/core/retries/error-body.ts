@@ -1,6 +1,12 @@
 // What a provider says in the body of an error. SDKs keep it in a field, or pass it on as it is in mid-stream.
 import { isError } from '../base/any-realm.ts'
-import { type HttpFailure, httpFailureOf, isClientResponse, maxRetryAfterMs } from './http-failure.ts'
+import {
+  type HttpFailure,
+  httpFailureOf,
+  isClientResponse,
+  maxRetryAfterMs,
+  routeStatuses,
+} from './http-failure.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 
@@ -43,6 +49,8 @@ export function reportedFailureOf(error: object): ReportedFailure {
   const delayMs = http?.retryAfterMs ?? parts.map(delayMsOf).find((ms) => ms > 0)
   const lacks = lackIn(parts, status, isOfModel)
   return {
+    // A body that parses is the service's own.
+    ...(routeStatuses.includes(status) && (http === undefined || parts.length > 1) && { isRetryable: false }),
     ...http,
     ...(status !== undefined && { status }),
     ...(isContended(error) && { isRetryable: true }),

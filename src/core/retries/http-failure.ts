@@ -16,6 +16,7 @@ export interface HttpFailure {
 /** axios, got and ky have a `response`, the AI SDK has `responseHeaders`, and AWS the fields with `$`. */
 interface Carrier extends Partial<HttpFailure> {
   readonly statusCode?: unknown
+  readonly code?: unknown
   readonly headers?: ResponseHeaders
   readonly response?: Carrier
   readonly responseHeaders?: ResponseHeaders
@@ -26,6 +27,8 @@ interface Carrier extends Partial<HttpFailure> {
 
 /** The server is down or busy, whatever the request. */
 export const busyStatuses: readonly unknown[] = [429, 502, 503, 504]
+/** A proxy gives these for every path while its service is being deployed, and so does a service that lacks a route yet. */
+export const routeStatuses: readonly unknown[] = [404, 405, 421]
 /** Another server's mistake must not stop work for longer. */
 export const maxRetryAfterMs = 86_400_000
 
@@ -43,7 +46,9 @@ export function httpFailureOf(value: object): HttpFailure | undefined {
   if (typeof status !== 'number' || !(status >= 400 && status < 1_000)) return undefined
   const headers = own.response?.headers ?? own.responseHeaders ?? own.$response?.headers ?? own.headers ?? {}
   const said = headerIn(headers, 'x-should-retry') || headerIn(headers, 'stripe-should-retry')
-  const isRetryable = /^(true|false)$/.test(said) ? said === 'true' : own.$retryable ? true : own.isRetryable
+  const advice = /^(true|false)$/.test(said) ? said === 'true' : own.$retryable ? true : own.isRetryable
+  const isOwnAnswer = routeStatuses.includes(status) && (call !== undefined || isOfService(own, headers))
+  const isRetryable = advice ?? (isOwnAnswer ? false : undefined)
   const toldMs = Number(headerIn(headers, 'retry-after-ms')) || retryAfterMsIn(headers)
   const ms = toldMs || Number(own.retryAfterMs) || retryAfterMsOf(value)
   return {
@@ -51,6 +56,12 @@ export function httpFailureOf(value: object): HttpFailure | undefined {
     ...(typeof isRetryable === 'boolean' && { isRetryable }),
     ...(ms > 0 && { retryAfterMs: Math.min(ms, maxRetryAfterMs) }),
   }
+}
+
+/** A service explains itself in JSON or XML, or by a code. Those of axios and got only repeat the status. */
+function isOfService({ code, $metadata }: Carrier, headers: ResponseHeaders): boolean {
+  const hasCode = typeof code === 'string' && !code.startsWith('ERR_')
+  return hasCode || $metadata !== undefined || /json|xml/i.test(headerIn(headers, 'content-type'))
 }
 
 /** Whether a result is the response of an HTTP client. Data that merely has a `status` is not. */

@@ -26,6 +26,11 @@ test.each([
   ['the failure of an awaited job', new AlthingError('failed', 'no', { cause: { status: 401 } }), 'retry'],
   ['the refusal of an awaited job', new AlthingError('failed', 'no', { cause: { status: 400 } }), 'fail'],
   ["a service's 404", refusal('not-found', 'no', { service: 'users', status: 404 }), 'fail'],
+  ['a bare 404', { status: 404 }, 'doubt'],
+  ["a proxy's 405", new Response('', { status: 405, headers: { 'content-type': 'text/html' } }), 'doubt'],
+  ["axios's bare 404", { code: 'ERR_BAD_REQUEST', response: { status: 404, data: 'Not Found' } }, 'doubt'],
+  ['a 404 in JSON', Response.json({}, { status: 404 }), 'fail'],
+  ['a 404 with a code', { status: 404, code: 'resource_missing' }, 'fail'],
   ["a service's 409", refusal('conflict', 'no', { service: 'users', status: 409 }), 'retry'],
   [
     'an expired certificate',

@@ -7,13 +7,17 @@ import {
   type HttpFailure,
   httpFailureOf,
   isClientResponse,
+  routeStatuses,
 } from './http-failure.ts'
-import { reject, type RetryWish, wishOf } from './retry-errors.ts'
+import { reject, type RetryWish, wishOf, withWish } from './retry-errors.ts'
 import { causeOf, classNameOf } from './stored-error.ts'
 
 export interface Verdict extends ReportedFailure {
-  /** `repair`: attempts will fail until an operator fixes something, such as an API key. */
-  readonly action: 'fail' | 'retry' | 'repair'
+  /**
+   * - `repair`: attempts will fail until an operator fixes something, such as an API key.
+   * - `doubt`: it is a refusal, but may be a proxy's instead of the service's. It must not end work.
+   */
+  readonly action: 'fail' | 'retry' | 'repair' | 'doubt'
   /** The receiver is down or busy, so the failure says nothing about the request. */
   readonly isOutage: boolean
   /** The receiver asks for fewer calls. */
@@ -97,6 +101,7 @@ export function wishFor(error: unknown): RetryWish {
   return {
     ...(retryAfterMs && { minDelayMs: retryAfterMs }),
     ...(action === 'repair' && { needsRepair: true }),
+    ...(action === 'doubt' && { isDoubtful: true }),
   }
 }
 
@@ -107,7 +112,8 @@ export function responseError(result: unknown): Error | undefined {
   discardBody(result as object)
   const error = Object.assign(new Error(`the HTTP response has status ${http.status}`), http)
   // The code has run to its end and the server has said no, so a step has nothing to undo.
-  return http.status < 500 && judgeFailure(error).action === 'fail' ? reject(error) : error
+  const action = http.status < 500 ? judgeFailure(error).action : undefined
+  return action === 'fail' ? reject(error) : action === 'doubt' ? withWish(error, wishFor(error)) : error
 }
 
 /** Returns the result of user code, or throws if it is a failed HTTP response. */
@@ -120,6 +126,7 @@ export function unlessFailedResponse<Result>(result: Result): Result {
 function actionFor({ status, isRetryable }: HttpFailure, label: string): Verdict['action'] {
   // Servers and SDKs advise against retrying these, since they cannot wait for an operator.
   if (statuses.repair.includes(status)) return 'repair'
+  if (isRetryable === undefined && routeStatuses.includes(status)) return 'doubt'
   const mayPass =
     status >= 500 || statuses.retry.includes(status) || names.busy.test(label) || names.retry.test(label)
   return (isRetryable ?? mayPass) ? 'retry' : 'fail'

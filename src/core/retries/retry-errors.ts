@@ -12,6 +12,8 @@ export interface RetryWish {
   readonly minDelayMs?: number | undefined
   /** Set if only an operator can fix the cause. */
   readonly needsRepair?: true | undefined
+  /** Set for a refusal that may be trouble. It is retried, but a workflow may catch it at once. */
+  readonly isDoubtful?: true | undefined
   readonly isUncounted?: boolean | undefined
   readonly hold?: 'queue' | 'key' | undefined
   /** Set if the work waits for a resilience policy: the time of the first refusal, in Unix milliseconds. */
@@ -22,7 +24,7 @@ const wishes = new WeakMap<object, RetryWish>()
 
 /**
  * Creates an error that prevents retries. Throw it to send a job straight to the dead-letter queue, or to
- * fail a step, tell, task, cron run or outbox message for good.
+ * fail a step, tell, task, cron run or outbox message for good. In a workflow's function, it rolls the run back.
  *
  * @example
  * ```ts
