@@ -2,6 +2,42 @@ import type { Mutation } from './mutation.ts'
 
 export const workflowMutations: readonly Mutation[] = [
   {
+    name: 'slow-step-is-stopped-unasked',
+    file: 'blocks/workflows/engine/run-context.ts',
+    find: 'limit === undefined ? Infinity :',
+    replace: 'limit === undefined ? 300_000 :',
+    source: 'a default timeout discards work that is only slow, and repeats it',
+    expected: ['slow-work-runs-once'],
+    recipe: 'transactions',
+  },
+  {
+    name: 'failed-check-undoes-a-run',
+    file: 'blocks/workflows/model/bugs.ts',
+    find: '|| !followsVerdict ',
+    replace: '',
+    source: 'an error may be a bug, and a rollback cannot be taken back',
+    test: 'blocks/workflows/verdicts.test.ts',
+    title: 'waits for a fix',
+  },
+  {
+    name: 'proxy-404-undoes-a-run',
+    file: 'core/retries/judge-failure.ts',
+    find: "return 'doubt'",
+    replace: "return 'fail'",
+    source: 'a proxy answers 404 while its service is being deployed',
+    test: 'blocks/workflows/verdicts.test.ts',
+    title: 'bare 404',
+  },
+  {
+    name: 'worker-skips-its-signal-schema',
+    file: 'blocks/workflows/engine/signal-waits.ts',
+    find: 'waiter && schemaOf(definition, entry)',
+    replace: 'undefined',
+    source: 'a sender may have no schema',
+    test: 'blocks/workflows/schemas.test.ts',
+    title: 'without the schemas',
+  },
+  {
     name: 'outage-ends-a-run',
     file: 'blocks/workflows/model/lifecycle.ts',
     find: 'outlasts ? Infinity : policy.attempts',
@@ -13,8 +49,8 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'early-bug-ends-a-run',
     file: 'blocks/workflows/model/bugs.ts',
-    find: "if (site === 'replaying') return true",
-    replace: "if (site !== 'resumed') return site === 'replaying'",
+    find: 'isReplaying || !followsVerdict || isMistake(error)',
+    replace: 'isReplaying',
     source: 'a bug after continueAsNew must wait for its fix',
     test: '../test/workflow-model/workflow-model.test.ts',
     title: 'before the first step',
@@ -22,7 +58,7 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'restored-period-gets-new-keys',
     file: 'blocks/workflows/commits/periods.ts',
-    find: '{ ...next, nonce }',
+    find: '{ ...next, ...own }',
     replace: 'next',
     source: 'a restore must not charge a renewal again',
     test: '../test/workflow-model/workflow-model.test.ts',
@@ -40,7 +76,7 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'parked-refund-is-never-retried',
     file: 'blocks/workflows/model/lifecycle.ts',
-    find: 'policy.retriesParked === true',
+    find: 'mayPass && policy.retriesParked',
     replace: 'false',
     source: "a provider's outage may outlast all attempts",
     test: 'blocks/workflows/parked-retries.test.ts',
@@ -397,7 +433,7 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'converted-input-is-judged-again',
     file: 'blocks/workflows/engine/workflow-run.ts',
-    find: ' || record.isInputUnchecked === true',
+    find: ' || (!given && record.isInputUnchecked === true)',
     replace: '',
     source: 'a schema that converts values refuses its own result',
     test: 'blocks/workflows/deploys.test.ts',

@@ -71,7 +71,7 @@ test.skipIf(postgresUnavailable() !== undefined)(
       { name: 'legacy', ids: ['l'], reason: reason('no workflow of this name') },
       { name: 'order', count: 2, reason: reason('step "charge", but the code asks for "bill"') },
       { name: 'plan', ids: ['ada'], reason: reason('the schema refuses the stored input: tier') },
-      { name: 'reminder', ids: ['r'], reason: reason('would fail at its start: no address') },
+      { name: 'reminder', ids: ['r'], reason: reason('no address') },
     ])
     expect(named).toEqual({
       code: 1,

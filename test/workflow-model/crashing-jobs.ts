@@ -107,6 +107,7 @@ export class CrashingJobs implements KeyedJobs, TableJobs {
     _concurrency: number,
     handle: Worker['handle'],
     _store?: unknown,
+    _options?: unknown,
     client = { isCutOff: false },
   ): void {
     this.#workers.push({ client, queue, handle })
@@ -124,7 +125,8 @@ export class CrashingJobs implements KeyedJobs, TableJobs {
     const jobs = decorated<CrashingJobs>(this, {
       write: (...args) => reach(() => this.write(...args)),
       advancing: (...args) => reach(() => this.advancing(...args)),
-      work: (queue, concurrency, handle) => this.work(queue, concurrency, handle, undefined, client),
+      work: (queue, concurrency, handle) =>
+        this.work(queue, concurrency, handle, undefined, undefined, client),
       close: async () => void (this.#workers = this.#workers.filter((each) => each.client !== client)),
     })
     return { store, jobs }

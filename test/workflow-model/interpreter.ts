@@ -97,7 +97,7 @@ export class Interpreter {
       case 'bug':
         return this.#meetBug(this.#hasCalled ? 'bug between steps' : 'bug before the first step')
       case 'throw':
-        throw new Error('gave up')
+        throw this.#at.reject(new Error('gave up'))
       default:
         if (this.#needsToken(node)) await this.#createToken(node)
         await this.#call(node)

@@ -2,6 +2,7 @@ import { deleteKey, putJson } from '../../core/block/key-operations.ts'
 import type { JobChange, StoredJob } from '../../core/contracts/job-store.ts'
 import { limitsOf, type Operation } from '../../core/contracts/store.ts'
 import { resultJson, valueDialects } from '../../core/contracts/values.ts'
+import { priorityMax } from '../../core/messages/message.ts'
 import { reject, type RetryWish } from '../../core/retries/retry-errors.ts'
 import { decideRetry, type RetryPolicy } from '../../core/retries/retry-policy.ts'
 import { noticeWrites } from './endings.ts'
@@ -131,9 +132,12 @@ export function failure(
     refusedSinceMs: wish.refusedSinceMs ?? before.refusedSinceMs,
     uncounted: attempts - counted || undefined,
   })
-  return {
-    change: { id, ifDelivery, ifVersion, state: 'delayed', delayMs: Math.ceil(delayMs), attempts, note },
-  }
+  const next = { state: 'delayed', delayMs: Math.ceil(delayMs), attempts, note } as const
+  return { change: { id, ifDelivery, ifVersion, ...next, ...resumedPriority(link) } }
+}
+
+export function resumedPriority({ resumesFirst }: QueueLink): Pick<JobChange, 'priority'> {
+  return resumesFirst ? { priority: priorityMax } : {}
 }
 
 export function death(link: QueueLink, job: StoredJob, failed: JobFailure): JobUpdate {

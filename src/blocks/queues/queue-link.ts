@@ -106,6 +106,8 @@ export class QueueLink {
   readonly holds: QueueHolds = new QueueHolds(this)
   /** Whether a job that is postponed without using an attempt holds back the later jobs of its key. */
   keepsPlaces = true
+  /** Whether a job that has begun and comes again goes ahead of all others, whatever their priority. */
+  resumesFirst = false
   /** Whether this process has run a debounced job whose id may still be stored. */
   hasDebounced = false
   /** The most recent `add`, which closing waits for. */

@@ -5,7 +5,7 @@ import { maxOverruns, neverFits, type Shifts } from '../../core/contracts/shifts
 import { unclaimed } from './claims/claim.ts'
 import { emptyInbox } from './inbox.ts'
 import { JobDependencies } from './job-dependencies.ts'
-import { death } from './job-end.ts'
+import { death, resumedPriority } from './job-end.ts'
 import { noteOf, noteText } from './job-record.ts'
 import { isOfWorkflow } from './queue-keys.ts'
 import type { JobUpdate, QueueLink } from './queue-link.ts'
@@ -24,7 +24,7 @@ export async function addDueJobs(link: QueueLink, status: QueueStatus, signal: A
 /** Returns a job that the deadline has cut off, and uses up no attempt. One that never fits becomes a dead letter. */
 export function handedOver(link: QueueLink, job: StoredJob, hadWholeCall: boolean): JobUpdate {
   // A workflow counts for each of its steps.
-  if (isOfWorkflow(link.keys.name)) return { change: unclaimed(job) }
+  if (isOfWorkflow(link.keys.name)) return { change: { ...unclaimed(job), ...resumedPriority(link) } }
   const note = noteOf(job)
   const overruns = (note.overruns ?? 0) + (hadWholeCall ? 1 : partialOverrun)
   if (overruns < maxOverruns)

@@ -37,29 +37,28 @@ test('calls without a key do not share an answer', () =>
   }))
 
 // dbos-transact-ts#523
-test.each([
-  [undefined, 'parked'],
-  [3, 'error'],
-] as const)('a step that keeps killing its process stops in the end (attempts: %s)', (attempts, field) =>
-  simulate(async (app, bed) => {
-    let starts = 0
-    const body = (workflow: WorkflowContext) =>
-      workflow.step('resize', ({ signal }) => (++starts > 25 ? 'ran' : aborted(signal)), { attempts })
-    const service = new TransactionService(app)
-    const { id } = await service.open('upload').start(null)
-    for (let round = 1; round <= 25; round++) {
-      const victim = bed.spawn(`victim-${round}`, async (other) => {
-        new TransactionService({ ...other, ttl: '1s' }).open('upload', body)
-      })
-      await eventually(app.world, () => expect(starts).toBe(round))
-      victim.crash()
-    }
-    const upload = service.open('upload', body)
-    await eventually(app.world, async () =>
-      expect((await upload.status(id))[field]).toContain('interrupted 25 times'),
-    )
-    expect(starts).toBe(25)
-  }),
+test.each([undefined, 3])(
+  'a step that keeps killing its process stops in the end (attempts: %s)',
+  (attempts) =>
+    simulate(async (app, bed) => {
+      let starts = 0
+      const body = (workflow: WorkflowContext) =>
+        workflow.step('resize', ({ signal }) => (++starts > 5 ? 'ran' : aborted(signal)), { attempts })
+      const service = new TransactionService(app)
+      const { id } = await service.open('upload').start(null)
+      for (let round = 1; round <= 5; round++) {
+        const victim = bed.spawn(`victim-${round}`, async (other) => {
+          new TransactionService({ ...other, ttl: '1s' }).open('upload', body)
+        })
+        await eventually(app.world, () => expect(starts).toBe(round))
+        victim.crash()
+      }
+      const upload = service.open('upload', body)
+      await eventually(app.world, async () =>
+        expect((await upload.status(id)).parked).toContain('its process died 5 times'),
+      )
+      expect(starts).toBe(5)
+    }),
 )
 
 // dbos-transact-py#688

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
+import { reject, retryAfter } from '../../core/retries/retry-errors.ts'
 import { replayWorkflow } from '../../testing/workflows/replay-workflow.ts'
 import { testWorkflow } from '../../testing/workflows/test-workflow.ts'
-import { retryAfter } from '../queues/job-errors.ts'
 import type { WorkflowContext } from './engine/workflow-context.ts'
 
 const hourMs = 3_600_000
@@ -94,7 +94,7 @@ test.each(['completed', 'aborted'])(
         const booking = workflows.open('booking', async (saga) => {
           await saga.waitFor('guest')
           await saga.sleep('release', '1h')
-          if (state === 'aborted') throw new Error('expired')
+          if (state === 'aborted') throw reject('expired')
         })
         await booking.start(null, { id: '1' })
         for (const name of ['guest', 'paid', 'paid']) expect(await booking.signal('1', name)).toBe(true)
@@ -142,7 +142,7 @@ test('each compensation draws its own id, and the same one when it is retried', 
     const plan = althing.workflows.open('plan', async (saga) => {
       const compensate = () => ids.push(saga.uuid()) === 2 && Promise.reject(new Error('down'))
       for (const name of ['deposit', 'rest']) await saga.step(name, () => {}, { compensate })
-      throw new Error('sold out')
+      throw reject('sold out')
     })
     await expect(plan.run(null)).rejects.toThrow('sold out')
     expect(ids.map((id) => ids.indexOf(id))).toEqual([0, 1, 1])

@@ -251,3 +251,43 @@ test('a renamed workflow runs, finds and deduplicates the runs of its former nam
     expect(() => service.open('same', body, { formerly: 'same' })).toThrow('formerly')
     expect(() => service.open('other', body, { formerly: 7 as never })).toThrow('a name, or a list of names')
   }))
+
+test('an option that one worker sets holds in a worker that omits it, and two values are reported', () =>
+  simulate(async (app) => {
+    const [lines, events] = [[] as string[], [] as string[]]
+    const body = (workflow: WorkflowContext) =>
+      workflow.step('pay', async () => {
+        events.push('begin')
+        await sleep(app.world, 500)
+        events.push('end')
+        throw new Error('down')
+      })
+    serviceOf(app, lines).open('pay', body, { attempts: 1, perKey: { concurrency: 1 } })
+    await settle(app)
+    const pays = serviceOf(app, lines).open('pay', body)
+    await Promise.allSettled([1, 2, 3, 4, 5, 6].map(() => pays.run(null, { key: 'ada' })))
+    expect(events.join()).toBe(Array(6).fill('begin,end').join())
+    serviceOf(app, lines).open('pay', body, { attempts: 5 })
+    await sleep(app.world, 25_000)
+    expect(lines.join()).toMatch(/the workflow 'pay' conflicting options: attempts is \d in/)
+  }))
+
+test('a function that keeps killing its process outside its steps parks the run', () =>
+  simulate(async (app, bed) => {
+    let crashes = 0
+    const spawn = (): void => {
+      const worker = bed.spawn(`worker-${crashes}`, async (own) => {
+        const world = { ...own.world, maxOutageMs: 0 }
+        const kill = (): Promise<never> => {
+          app.world.timers.after(0, () => (worker.crash(), (crashes += 1), spawn()))
+          return new Promise(() => {})
+        }
+        new TransactionService({ ...own, world, ttl: 1_000 }).open('photo', kill)
+      })
+    }
+    spawn()
+    const photos = serviceOf(app).open('photo')
+    await photos.start(null, { id: '1' })
+    while ((await photos.status('1')).runState === 'running' && crashes <= 26) await sleep(app.world, 1_000)
+    expect((await photos.status('1')).parked).toContain('its process died')
+  }))

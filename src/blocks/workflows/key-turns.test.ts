@@ -298,3 +298,20 @@ test.each([
     expect(answers).toEqual(order)
   }),
 )
+
+test("after a crash, a higher priority does not take the turn of its key's begun run", () =>
+  simulate(async (app, bed) => {
+    const events: string[] = []
+    const define = async (own: App) => {
+      const work = (id: string) => (events.push(id), sleep(own.world, 2_000).then(() => events.push('end')))
+      const body = (workflow: WorkflowContext) => workflow.step('work', () => work(workflow.id))
+      new TransactionService(own).open('turn', body, { perKey: { concurrency: 1 } })
+    }
+    const [first, turns] = [bed.spawn('first', define), new TransactionService(app).open('turn')]
+    for (const [priority, id] of ['begun', 'urgent'].entries())
+      await turns.start(null, { id, key: 'a', priority }).then(() => sleep(app.world, 500))
+    first.crash()
+    bed.spawn('second', define)
+    await turns.result('urgent')
+    expect(events).toEqual(['begun', 'begun', 'end', 'urgent', 'end'])
+  }))

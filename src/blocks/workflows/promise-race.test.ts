@@ -26,6 +26,27 @@ const cases: Record<string, [body: (w: WorkflowContext) => Promise<unknown>, res
     },
     [1],
   ],
+  "a loser's callback that only shapes the value leaves the signal to the next round": [
+    async (w) => {
+      for (let round = 0; round < 2; round++) {
+        const paid = await Promise.race([w.waitFor('paid').then((n) => [n]), w.sleep('limit', '1d')])
+        if (paid !== undefined) return paid
+        await w.sleep('rest', '1d')
+        await w.step('remind', () => {})
+      }
+      return 'nobody answered'
+    },
+    [1],
+  ],
+  'so does a helper that has lost': [
+    async (w) => {
+      const paid = async () => [await w.waitFor('paid')]
+      await Promise.race([paid(), w.sleep('limit', '1d')])
+      await w.sleep('rest', '1d')
+      return await paid()
+    },
+    [1],
+  ],
   'a step can win Promise.any': [
     async (w) => {
       await Promise.any([w.waitFor('paid', { timeout: '9d' }), w.step('check', () => 0)])

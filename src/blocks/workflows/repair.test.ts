@@ -248,7 +248,7 @@ test.each(['its own error', 'the first failure'])(
         const lines = await Promise.allSettled([1, 2].map(() => outside.step(workflow, 'lookup')))
         const failures = lines.filter((line) => line.status === 'rejected')
         const reported = await workflow.step('report', () => failures.length)
-        if (failures[0]) throw thrown === 'its own error' ? new Error('unpaid') : failures[0].reason
+        if (failures[0]) throw thrown === 'its own error' ? reject('unpaid') : failures[0].reason
         return reported
       })
       await expect(flow.run(null, { id: '1' })).rejects.toThrow('rolled back')

@@ -50,7 +50,7 @@ test('a rejected step is neither repeated nor undone, and the saga may go anothe
         .step('fly', () => Promise.reject(reject(note('fly'))), { compensate: () => note('refund') })
         .catch(() => step(saga, 'train'))
       await saga.sleep('night', '1s')
-      throw new Error('ill')
+      throw reject('ill')
     })
     await expect(trip.run(null)).rejects.toThrow('ill')
     expect(log).toEqual(['fly', 'train', 'undo train ok'])

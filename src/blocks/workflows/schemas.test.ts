@@ -1,5 +1,6 @@
 import { expect, expectTypeOf, test } from 'vitest'
 import { z } from 'zod'
+import { effort } from '../../../test/levels/level.ts'
 import { simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { testWorkflow } from '../../testing/workflows/index.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
@@ -99,4 +100,65 @@ test('both options type one definition, and anything but a schema is refused bef
     await both.signalWithStart('1', 'rated', { stars: 1 }, { input: { text: '' } })
     expectTypeOf(both.result).returns.resolves.toEqualTypeOf<number>()
     expect(await both.result('1')).toBe(6)
+  }))
+
+test('a worker applies its schemas to the values of a sender without the schemas', () =>
+  testWorkflow(
+    async ({ althing: { workflows }, sleep: pass }) => {
+      const cents = z.string().transform((text) => Number(text) * 100)
+      const own = workflows.open(
+        'refund',
+        async (workflow, amount) => {
+          const { approved } = await workflow.waitFor('decided')
+          const fees = [await workflow.waitFor('fee'), await workflow.waitFor('fee')]
+          const update = await workflow.waitForUpdate('fee')
+          await update.reply(update.value)
+          return { amount, approved, fees }
+        },
+        { schema: cents, signals: { decided: z.object({ approved: z.boolean() }), fee: cents } },
+      )
+      const plain = workflows.open('refund')
+      await plain.start('5', { id: '1' })
+      for (const approved of ['false', false]) await plain.signal('1', 'decided', { approved })
+      await plain.signal('1', 'fee', '1')
+      await own.signal('1', 'fee', '2')
+      await pass('1m')
+      expect((await plain.status('1')).parked).toContain('the schema refuses the signal "decided": approved')
+      expect(await plain.skip('1', { dryRun: true })).toMatchObject({ skips: ['decided'] })
+      await plain.skip('1')
+      await pass('1m')
+      await expect(plain.update('1', 'fee', 3, { timeout: '1h' })).rejects.toMatchObject({
+        code: 'failed',
+        cause: refusalOf('value'),
+      })
+      expect(await plain.update('1', 'fee', '3', { timeout: '1h' })).toBe(300)
+      expect(await plain.result('1')).toEqual({ amount: 500, approved: false, fees: [100, 200] })
+    },
+    { crashes: effort(false, true) },
+  ))
+
+test('a refused signal holds its timeout back, and arrives once the schema accepts it', () =>
+  testWorkflow(async ({ althing: { workflows }, sleep: pass }) => {
+    const define = (rated: z.ZodNumber) =>
+      workflows.open('review', (workflow) => workflow.waitFor('rated', { timeout: '1m' }), {
+        signals: { rated },
+        replace: true,
+      })
+    define(z.number().max(5))
+    await workflows.open('review').signalWithStart('1', 'rated', 10)
+    await pass('3m')
+    const reviews = define(z.number().max(10))
+    await pass('2m')
+    expect(await reviews.result('1')).toBe(10)
+  }))
+
+test('an asynchronous schema checks the input of a starter without it', () =>
+  simulate(async (app) => {
+    const service = new TransactionService(app)
+    const schema = z.string().refine(async (text) => text !== '', 'is empty')
+    service.open('greet', async (_, text) => text, { schema })
+    const plain = service.open('greet')
+    await plain.start('', { id: 'bad' })
+    expect(await plain.run('owls')).toBe('owls')
+    expect((await plain.status('bad')).parked).toContain('input: is empty')
   }))

@@ -1,8 +1,10 @@
 // The sample was recorded from this function, in the middle of its race. Never edit it: later versions must go on from it.
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { z } from 'zod'
 import { putJson } from '../../core/block/key-operations.ts'
 import { testWorkflow } from '../../testing/workflows/test-workflow.ts'
+import { keys } from './adapters/keys/run-keys.ts'
 
 const sample = JSON.parse(readFileSync(new URL('./testdata/workflow.json', import.meta.url), 'utf8')) as {
   readonly uuid: string
@@ -58,4 +60,37 @@ test('a stored workflow with large values, an error, an update and a waiting nex
     await sleep('1m')
     expect(await order.update('1', 'ask', 0, { key: 'k' })).toEqual(['declined', 70_000, 140_000, 7])
     expect(await order.result('1')).toBe('carried')
+  }))
+
+test('a stored workflow with a secret seed, a raw input and marked signals goes on', () =>
+  testWorkflow(async ({ althing: { transactions, raw }, now }) => {
+    const run = {
+      ...{
+        kind: 'saga',
+        state: 'running',
+        queue: 'transactions/fee',
+        atMs: now(),
+        keepMs: 60_000,
+        steps: [],
+      },
+      ...{ release: '0.3', defaults: '0.5', setting: '0.7', nonce: 'a'.repeat(32), input: '"1"' },
+      ...{ seed: `${'a'.repeat(32)}-${'b'.repeat(32)}`, isInputRaw: true, droppedSignal: 'signal-1' },
+    }
+    const signals = [{ value: 'null', isInput: true }, { value: '"2"', isInput: true }, { value: '3' }]
+    await raw.txn({ then: [putJson(`${keys.open}fee/1`, run), putJson(`${keys.mailboxes}fee/1`, 0)] })
+    for (const [i, signal] of signals.entries())
+      await raw.txn({ then: [putJson(`${keys.mail}fee/1/signal-${i + 1}`, { signal: 'add', ...signal })] })
+    const schema = z.string().transform(Number)
+    const fees = transactions.open(
+      'fee',
+      async (saga, first) => [
+        saga.uuid().slice(0, 8),
+        first,
+        await saga.waitFor('add'),
+        await saga.waitFor('add'),
+      ],
+      { schema, signals: { add: schema } },
+    )
+    await fees.signal('1', 'add', '4')
+    expect(await fees.result('1')).toEqual(['1db736be', 1, 2, 3])
   }))

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs'
 import { connect, createServer, type AddressInfo } from 'node:net'
 import { once } from 'node:events'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { reject } from '../../core/retries/retry-errors.ts'
 import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
 import { testWorkflow, type WorkflowTestOptions } from './test-workflow.ts'
 
@@ -45,7 +46,7 @@ test('it names a write to a connection that was open before', async () => {
 })
 
 test('it names a clock before the first step, and keeps the failure of the test as the cause', async () => {
-  await expect(run(() => Promise.reject(new Error(`at ${Date.now()}`)))).rejects.toMatchObject({
+  await expect(run(() => Promise.reject(reject(`at ${Date.now()}`)))).rejects.toMatchObject({
     message: expect.stringContaining('Date.now()'),
     cause: { code: 'failed' },
   })

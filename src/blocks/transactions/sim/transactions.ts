@@ -14,6 +14,7 @@ import { valueIn } from '../../workflows/model/values.ts'
 import { TransactionService } from '../transaction-service.ts'
 import { firstViolation, type InvariantViolation } from '../../../testing/invariants/violation.ts'
 import { accountsIn, accountsPrefix, type Booking, storeBank, wrongAccounts } from './bank.ts'
+import { defineSlowStep, hurried, isCrash } from './slow-step.ts'
 import { creditsPrefix, defineTally } from './tally.ts'
 import { FarStore } from '../../../testing/recipe-simulation/far-store.ts'
 import { insisted, rest, tried, type User } from '../../../testing/recipe-simulation/user.ts'
@@ -74,6 +75,8 @@ class TransactionWorkload extends Workload {
     const service = serviceOf(user)
     const flows = this.#flows(user, service)
     const tally = defineTally(service)
+    const newsletter = defineSlowStep(service, user, this.stage)
+    await tried(user, () => newsletter.start(null, { id: 'one' }))
     while (!user.isStopping()) {
       await tried(user, () => this.#signal(user, tally))
       await tried(user, () => this.#transfer(user, user.random.pick(flows)))
@@ -82,7 +85,13 @@ class TransactionWorkload extends Workload {
       await pause(user.world, 300)
     }
     // Every transaction ends, or this user never does.
-    while ((await insisted(user, () => service.unfinished())).counts.length > 0) await pause(user.world, 200)
+    for (;;) {
+      const { counts, runs } = await insisted(user, () => service.unfinished())
+      if (counts.length === 0) break
+      for (const { name, id, parked } of runs)
+        if (isCrash(parked)) await tried(user, () => service.open(name).retry(id))
+      await pause(user.world, 200)
+    }
     await service.close()
   }
 
@@ -90,7 +99,8 @@ class TransactionWorkload extends Workload {
     const home = this.stage.log
     const { kvs } = home.model.range(prefixRange(keys.ended))
     const ended = new Map(kvs.map((kv) => [kv.key.slice(keys.ended.length), recordIn<RunRecord>(kv)]))
-    for (const path of ended.keys()) if (/^(succession|tally|credit)\//.test(path)) ended.delete(path)
+    for (const path of ended.keys())
+      if (/^(succession|tally|credit|newsletter)\//.test(path)) ended.delete(path)
     for (const { kind, state } of ended.values())
       this.counts[`${kind}-${state}`] = (this.counts[`${kind}-${state}`] ?? 0) + 1
     const committed = [...ended.values()]
@@ -213,7 +223,7 @@ class TransactionWorkload extends Workload {
 }
 
 function serviceOf(user: User): TransactionService {
-  return new TransactionService({ ...user, ttl: user.configuration.ttlMs })
+  return new TransactionService({ ...user, world: hurried(user.world), ttl: user.configuration.ttlMs })
 }
 
 export const createWorkload: CreateWorkload = (stage) => new TransactionWorkload(stage)

@@ -46,7 +46,7 @@ export interface TypedWorkflow<Input, Result, Signals>
   ): ReturnType<Workflow['signalWithStart']>
 }
 
-/** The schemas of a workflow. A handle checks values before it stores them, so pass the same to each `open`. */
+/** The schemas of a workflow. A worker checks every value that it gets, and a handle with schemas refuses a bad one at once. */
 export interface WorkflowSchemas<Input = unknown> {
   /**
    * Validates the input of each start, and the run gets what it returns. It accepts any Standard Schema, such as

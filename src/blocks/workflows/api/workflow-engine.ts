@@ -56,7 +56,8 @@ export class WorkflowEngine {
     const ownTasks = leveled && !testJobs ? new HeldTasks(world, leveled.level, this.queues) : undefined
     this.level = leveled?.level
     const isInMemory = store.capabilities.durability === 'memory'
-    const driver = new RunDriver({ world, runs, jobs, ownTasks, isInMemory, awaited: new Map() })
+    const reporter = { store, world }
+    const driver = new RunDriver({ world, runs, jobs, ownTasks, reporter, isInMemory, awaited: new Map() })
     this.driver = driver
     this.#sweeps = [runs, runs.search].map((each) => ({
       sweep: (_, nowMs, signal) => each.sweep(nowMs, signal),

@@ -69,6 +69,7 @@ export interface WorkflowHistory extends Omit<WorkflowStatus, 'steps'> {
     /** How many calls of each guard in a loop have returned false. */
     readonly guards?: Readonly<Record<string, number>>
     readonly isInputUnchecked?: boolean
+    readonly isInputRaw?: boolean
     readonly quirks?: Readonly<Record<string, unknown>>
     readonly draws?: Readonly<Record<string, Pick<StepRecord, 'draws' | 'drawn'>>>
     /** The stored text of the input and step results that hold dates or collections, which a history saved as JSON would lose. */
@@ -103,6 +104,7 @@ export function historyOf(path: string, record: RunRecord): WorkflowHistory {
       ...datedValues(record),
       ...(guards.length > 0 && { guards: Object.fromEntries(guards) }),
       ...(record.isInputUnchecked && { isInputUnchecked: true }),
+      ...(record.isInputRaw && { isInputRaw: true }),
       ...(record.quirks && { quirks }),
     },
   }
@@ -139,6 +141,7 @@ export function recordOf(history: SavedHistory): RunRecord {
     kind: 'saga',
     state: 'running',
     nonce: seed,
+    isInputRaw: history.replay.isInputRaw || undefined,
     atMs: startMs,
     keepMs: 0,
     queue: '',

@@ -85,7 +85,8 @@ export abstract class WorkflowService extends Service {
   ): WorkflowWith<Input, Result, Signals>
   /**
    * Defines a durable workflow, and starts a worker for it in this process. If a step fails for good
-   * and `body` does not catch the error, the steps are compensated. `body` must be deterministic: see
+   * and `body` does not catch the error, the steps are compensated. So they are if `body` throws `reject(reason)`;
+   * its other errors park the run. `body` must be deterministic: see
    * `WorkflowContext`. Omit it to get a handle without a worker.
    * To type signals, pass a map from their names to their payloads as a third type argument.
    * @throws `invalid-argument` if the name or an option is invalid.

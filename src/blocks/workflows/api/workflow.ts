@@ -15,6 +15,7 @@ import type { CallOptions, Store, WriteOptions } from '../../../core/contracts/s
 import { abortedError } from '../../../core/contracts/waiting.ts'
 import { checkedKey } from '../../../core/block/idempotency-key.ts'
 import { checkedData } from '../../../core/messages/types/checked-data.ts'
+import { isInput } from '../../../core/schemas/received-data.ts'
 import { inputText } from '../model/json-text.ts'
 import type { SqlDatabase } from '../sql/sql-database.ts'
 import { endText } from '../commits/ending.ts'
@@ -266,7 +267,9 @@ export class Workflow<Input = unknown, Result = unknown> {
     const [{ world }, schedules] = [this.#parts, this.#schedules()]
     const { cron, timeZone, every, missed, maxMissed, standalone, signal } = options
     const checked = this.#form.schema ? await checkedData(this.#form.schema, input, 'input') : input
-    const each = { ...newRecord(world, this.#form, checked, options), ...ownershipIn(world, options) }
+    const owned = ownershipIn(world, options)
+    // Each run derives a seed of its own.
+    const each = { ...newRecord(world, this.#form, checked, options), ...owned, seed: undefined }
     // Idempotency keys derive from it. So an occurrence that a restore brings back keeps its keys, across deploys too.
     const stored = await this.#parts.jobs.repeatedStart?.(this.#form.queue, id, { signal })
     each.nonce = stored?.each.nonce ?? each.nonce
@@ -359,10 +362,9 @@ export class Workflow<Input = unknown, Result = unknown> {
     options = this.#checked(options, ['key', 'transaction'])
     // The snapshot of the transaction may be older than the workflow.
     const readLatest = () => this.#read(id, callOf(options))
-    if (this.#form.signals) value = await this.#payload(name, value)
-    return (
-      (await this.#send(id, this.#signalOf(name, value, options.key), options, readLatest)) === 'accepted'
-    )
+    const checked = this.#form.signals ? await this.#payload(name, value) : value
+    const signal = this.#signalOf(name, value, checked, options.key)
+    return (await this.#send(id, signal, options, readLatest)) === 'accepted'
   }
 
   /**
@@ -382,8 +384,8 @@ export class Workflow<Input = unknown, Result = unknown> {
     options: SignalOptions = {},
   ): Promise<SignalOutcome> {
     options = this.#checked(options, ['key', 'transaction'])
-    if (this.#form.signals) value = await this.#payload(name, value)
-    return await this.#send(id, this.#signalOf(name, value, options.key), options)
+    const checked = this.#form.signals ? await this.#payload(name, value) : value
+    return await this.#send(id, this.#signalOf(name, value, checked, options.key), options)
   }
 
   async #send(
@@ -427,9 +429,9 @@ export class Workflow<Input = unknown, Result = unknown> {
     const input = this.#form.schema
       ? await checkedData(this.#form.schema, options.input, 'input')
       : options.input
-    if (this.#form.signals) value = await this.#payload(name, value)
+    const checked = this.#form.signals ? await this.#payload(name, value) : value
     const start = newRecord(this.#parts.world, this.#form, input, { ...options, key: options.runKey })
-    const signal = { ...this.#signalOf(name, value, options.key), start }
+    const signal = { ...this.#signalOf(name, value, checked, options.key), start }
     const outcome = await sendSignal(this.#parts, this.#pathOf(id), signal, callOf(options))
     return { id, isNew: outcome === 'started' }
   }
@@ -437,7 +439,7 @@ export class Workflow<Input = unknown, Result = unknown> {
   /**
    * Sends an update, and waits for the workflow to reply. The workflow receives it with `waitForUpdate(name)`. Calls
    * with the same `key` send one update, and all get its reply. `timeout` defaults to 30 seconds.
-   * @throws `failed` if the workflow rejects the update, `conflict` if it ends without a reply, or `timeout`.
+   * @throws `failed` if the workflow or its schema rejects the update, `conflict` if it ends without a reply, or `timeout`.
    * A timeout or abort withdraws an update that the run has not taken, and the error's
    * `outcome` is `'none'`. Otherwise the update stays queued.
    *
@@ -454,8 +456,8 @@ export class Workflow<Input = unknown, Result = unknown> {
     options: Omit<SignalOptions, 'transaction'> = {},
   ): Promise<Reply> {
     options = this.#checked(options, ['key'])
-    if (this.#form.signals?.has(name)) value = await this.#payload(name, value)
-    const update = this.#signalOf(name, value, options.key)
+    const checked = this.#form.signals?.has(name) ? await this.#payload(name, value) : value
+    const update = this.#signalOf(name, value, checked, options.key)
     return (await this.#finding(id, options, () =>
       sendUpdate(this.#parts, this.#pathOf(id), update, callOf(options)),
     )) as Reply
@@ -713,11 +715,12 @@ export class Workflow<Input = unknown, Result = unknown> {
     throw invalidArgument('signal', name, `one of ${[...(this.#form.signals?.keys() ?? [])].join(', ')}`)
   }
 
-  #signalOf(name: string, value: unknown, key: string | undefined): Signal {
+  #signalOf(name: string, given: unknown, value: unknown, key: string | undefined): Signal {
     return {
       queue: this.#form.queue,
       name: checkedName('signal', name),
       value: inputText('value', checkLoss('value', value), valueBytesMax),
+      isInput: isInput(given, value) || undefined,
       key: key === undefined ? undefined : checkedKey('key', key),
     }
   }

@@ -1,7 +1,7 @@
 import { jobOfSignal } from '../storage/run-jobs.ts'
 import type { RunCommit } from '../storage/run-store.ts'
 import type { RunParts } from './run-parts.ts'
-import { placeOf, queueOf, type RunEnd, type RunRecord } from '../model/run-record.ts'
+import { placeOf, queueOf, type RunEnd, type RunRecord, wasRerun } from '../model/run-record.ts'
 
 /** Whether a parent still waits for this run. */
 export async function hasOpenParent({ runs }: RunParts, { parent }: RunRecord): Promise<boolean> {
@@ -9,11 +9,8 @@ export async function hasOpenParent({ runs }: RunParts, { parent }: RunRecord): 
 }
 
 /** The part of a child's last commit that tells its parent. It is refused if the parent has ended. */
-export function toParent(
-  { jobs }: RunParts,
-  { parent, cause, seed, priority }: RunRecord,
-  end: RunEnd,
-): RunCommit {
+export function toParent({ jobs }: RunParts, record: RunRecord, end: RunEnd): RunCommit {
+  const { parent, cause, priority } = record
   if (parent === undefined) return {}
   const { path, mail: id } = parent
   const signal = end.state === 'completed' ? { value: end.result } : { error: endText(end), cause }
@@ -24,7 +21,7 @@ export function toParent(
     wake: {
       queue: queueOf(placeOf(path).name),
       path,
-      id: seed === undefined ? jobOfSignal(id) : jobs.newId(),
+      id: wasRerun(record) ? jobs.newId() : jobOfSignal(id),
       // A child has its parent's.
       priority,
     },

@@ -7,7 +7,7 @@ import { isStoreFull } from '../../../core/contracts/store-reserve.ts'
 import type { CallOptions, Fence } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { retentionAfter } from '../model/retention.ts'
-import { type RunRecord, runNumberOf, stepNonceOf } from '../model/run-record.ts'
+import { derivedIdentity, type RunRecord, runNumberOf, stepNonceOf } from '../model/run-record.ts'
 import { isLarge } from '../model/values.ts'
 import type { RunChange, RunCommit, RunHead, RunStore } from '../storage/run-store.ts'
 import { successorOf } from './run-start.ts'
@@ -23,9 +23,11 @@ export function nextPeriodOf(world: World, record: RunRecord, input: string): Ru
   const run = { number: runNumberOf(record) + 1, atMs: world.clock.wallMs() }
   const next = { ...successorOf(world, record), input, run, ...retentionAfter(record) }
   // A restored run derives the same keys again. The seed also outlasts a resume or restart.
-  const nonce = digestOf([record.seed ?? stepNonceOf(record), run.number]).slice(0, next.nonce.length)
+  const seed = record.seed ?? stepNonceOf(record)
+  const nonce = digestOf([seed.split('-')[0], run.number]).slice(0, next.nonce.length)
+  const own = derivedIdentity(nonce, seed)
   // The keys store a large input under a nonce of their own.
-  return isLarge(input) ? { ...next, seed: nonce, keyNonce: nonce } : { ...next, nonce }
+  return isLarge(input) ? { ...next, seed: own.seed, keyNonce: nonce } : { ...next, ...own }
 }
 
 /**

@@ -1,3 +1,4 @@
+import type { Reporter } from '../../../core/block/stuck-work.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { OwnTasks, RunJobs } from '../storage/run-jobs.ts'
 import type { RunStore } from '../storage/run-store.ts'
@@ -9,6 +10,8 @@ export interface RunParts {
   readonly jobs: RunJobs
   /** Absent if the store needs a job for every task. */
   readonly ownTasks?: OwnTasks | undefined
+  /** For work that is stuck. Absent in a replay that only checks. */
+  readonly reporter?: Reporter
   /** The store ends with this process, so no other could take a run over. */
   readonly isInMemory: boolean
   /** The number of this process's callers that wait for each run, by path. */

@@ -24,7 +24,7 @@ export interface WorkflowForm {
   readonly queue: string
   /** The handle's own `keepFor`. */
   readonly keepMs?: number | undefined
-  /** The handle has the function, so its `keepFor` is the definition's. */
+  /** The handle has the function, so its `keepFor` is the definition's. Absent where the function is Althing's own. */
   readonly isDefinition?: boolean | undefined
   readonly output?: ((id: string) => RunOutput) | undefined
   /** The caller of `newRecord` applies it, since a schema may be asynchronous. */
@@ -49,12 +49,17 @@ export function newRecord(
   form.check?.(input)
   const atMs = world.clock.wallMs()
   const usual = isWorkflow(form) ? usualKeepMs : commitKeepMs
-  const { notBeforeMs = atMs } = startTimeOf(options, atMs, 'workflow')
+  const { notBeforeMs = atMs } = startTimeOf(options, atMs)
   const text = inputText('input', checkLoss('input', input), payloadBytesMax)
   const stored = form.schema && storedInput(form.schema, text)
+  const isRaw = form.schema === undefined && form.isDefinition === false
+  const secret = randomId(world, 16)
+  const nonce = digestOf(secret).slice(0, secret.length)
   const record: RunRecord = {
     kind: form.kind,
-    nonce: randomId(world, 16),
+    nonce,
+    ...(form.isDefinition !== undefined && { seed: `${nonce}-${secret}` }),
+    ...(isRaw && { isInputRaw: true }),
     queue: form.queue,
     hasOutput: form.output && true,
     atMs,

@@ -1,5 +1,7 @@
 import { type WithWorkWait, workWait } from '../../../core/admission/work-wait.ts'
 import { type BackoffRange, backoffMs } from '../../../core/base/backoff.ts'
+import { staleToken } from '../../../core/block/fencing.ts'
+import { crashReason, maxCrashes } from '../../../core/block/interrupted-work.ts'
 import { AlthingError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import {
   stepLife,
@@ -22,6 +24,7 @@ import { storedError } from '../../../core/retries/stored-error.ts'
 import { refusalIn, refusalWait } from '../../../core/retries/refusal-wait.ts'
 import { firstFailureHint, patientRetries } from '../../../core/retries/retry-policy.ts'
 import { traceWorkflow } from '../commits/workflow-trace.ts'
+import { nameIfSlow } from './slow-step.ts'
 import { stepWait } from './step-wait.ts'
 import { originOf } from './step-tags.ts'
 import { asAttempt } from '../../../core/retries/work-attempt.ts'
@@ -63,7 +66,8 @@ export interface ActivityOptions extends AttemptLimits {
 export const pauses = { minMs: 200, maxMs: 30_000 }
 /** A step that outlasts an outage goes on within minutes of its end. */
 const openEndedPauses = { ...patientRetries.backoff, maxMs: overduePause.maxMs }
-const interruptionsMax = 25
+/** A commit gives up on a participant, since the others hold locks. */
+const commitInterruptionsMax = 25
 const conflictsMax = 30
 const lostRace =
   'it lost a race: the step was cancelled, because another member of workflow.race() finished first'
@@ -91,7 +95,7 @@ export class Activity {
 
   async run(): Promise<void> {
     const [execution, step, work] = [this.#execution, this.#step, this.#work]
-    const { scheduler, lifecycle, record, world } = execution
+    const { scheduler, lifecycle, record, world, journal } = execution
     const isOpen = (): boolean => work.state === 'open'
     const mayStart = (): boolean => work !== step || execution.goesOn()
     while (isOpen()) {
@@ -108,6 +112,11 @@ export class Activity {
       if (!isOpen() || (!mayStart() && lifecycle.phase !== 'suspended')) {
         withdraw()
         return isOpen() ? await scheduler.halt() : undefined
+      }
+      // Another worker may have repeated this step meanwhile, and gone on to newer ones.
+      if (journal.job.isHeld?.() === false) {
+        scheduler.break(staleToken(journal.job.fence))
+        return await scheduler.halt()
       }
       await scheduler.busy(this.#attempt())
       if (record.parked !== undefined && isOpen()) await scheduler.halt()
@@ -127,17 +136,11 @@ export class Activity {
   }
 
   async #attempt(): Promise<void> {
-    const { scheduler, lifecycle, definition } = this.#execution
+    const { scheduler, lifecycle } = this.#execution
     const [work, { run, isAtomic, isRepeatable, shutOut }] = [this.#work, this.#options]
     this.#startedMs = this.#execution.world.clock.wallMs()
     try {
-      const interruptions = (work.unended ?? 1) - 1
-      if (interruptions >= Math.max(interruptionsMax, definition.parkAfter)) {
-        const error = reject(
-          `the step was interrupted ${interruptions} times in a row, and may be crashing its process`,
-        )
-        throw this.#options.isOpenEnded === true ? limitError(error) : error
-      }
+      this.#assertNotCrashing()
       if (isAtomic === true) return await this.#commitAtomically()
       const result = await this.#invoke((context) => run(context, undefined as never))
       if (work.state === 'open') this.#succeed(this.#accepted(result))
@@ -145,11 +148,32 @@ export class Activity {
       // Losing the job is no failure of the step.
       scheduler.throwIfOver()
       if (work.state !== 'open') return
-      if (this.#foundNothing(error)) this.#succeed(undefined)
+      if (this.#foundNothing(error)) this.#succeed(this.#noteAbsence())
       else await this.#fail(error, shutOut && 'unchecked')
     } finally {
       lifecycle.endAttempt(this.#step, work, isRepeatable)
     }
+  }
+
+  /** A worker that closes gives its job back, so only a crash counts as an attempt of that job too. */
+  #assertNotCrashing(): void {
+    const { record, definition, journal } = this.#execution
+    const interruptions = (this.#work.unended ?? 1) - 1
+    if (isCommit(record)) {
+      if (interruptions >= Math.max(commitInterruptionsMax, definition.parkAfter))
+        throw reject(crashReason('this step', interruptions))
+    } else if (
+      Math.min(interruptions, journal.job.attempt - 1) >=
+      Math.max(maxCrashes, definition.retriesParked === true ? 0 : definition.parkAfter)
+    )
+      throw limitError(reject(crashReason('this step', interruptions)))
+  }
+
+  /** A 404 may be a proxy's, so it settles only a step whose one attempt was refused. */
+  #noteAbsence(): undefined {
+    const step = this.#step
+    const isRefused = step.isDeclined ?? ['fail', 'doubt'].includes(judgeFailure(step.cause).action)
+    if (!isRefused || step.attempts > 1) this.#execution.lifecycle.noteStep(step, { isAbandoned: true })
   }
 
   /** The compensation of a step that never succeeded may find nothing to undo. */
@@ -159,7 +183,7 @@ export class Activity {
 
   #accepted(result: unknown): unknown {
     const isAbsent = isClientResponse(result) && statusIn(result) === 404
-    return this.#mayFindNothing && isAbsent ? result : unlessFailedResponse(result)
+    return this.#mayFindNothing && isAbsent ? this.#noteAbsence() : unlessFailedResponse(result)
   }
 
   /** The user's own `reject` or `retryAfter` wins, and a transaction that threw has not committed. */
@@ -199,11 +223,13 @@ export class Activity {
     const isLate = isSpent || ageMs >= (waitMs ?? Infinity)
     const { parkAfter, retriesParked } = definition
     const isOpenEnded = this.#options.isOpenEnded === true && !isLate
-    const pace = isOpenEnded && backoff === patientRetries.backoff ? openEndedPauses : backoff
+    const isLongWait = waitMs !== undefined && work.isOverdue === true
+    const pace =
+      isOpenEnded && backoff === patientRetries.backoff ? openEndedPauses : isLongWait ? pauses : backoff
     const policy = { attempts: isLate ? 1 : attempts, isOpenEnded, backoff: pace, parkAfter, retriesParked }
     const cause = storedError(error)
     const failure = { ...execution.failureOf(error), cause, isLimit: isLimitError(error) }
-    const isInferred = wishOf(error).reason === undefined
+    const isInferred = (wishOf(error).reason ?? wishOf(error).isDoubtful) === undefined
     const verdict = lifecycle.failAttempt(
       step,
       work,
@@ -258,10 +284,11 @@ export class Activity {
   }
 
   async #invoke<Result>(run: (context: RunningStep) => Result): Promise<Awaited<Result>> {
-    const { world, record, attempts, draws } = this.#execution
+    const { world, record, attempts, draws, journal } = this.#execution
     const [step, work, options] = [this.#step, this.#work, this.#options]
     // The participants of a commit refuse late calls, so nothing waits for those.
-    const attempt = new Attempt(world, isCommit(record) ? { timeoutMs: options.timeoutMs } : options)
+    const limits = isCommit(record) ? { timeoutMs: options.timeoutMs } : options
+    const attempt = new Attempt(world, limits, () => nameIfSlow(journal, step, work !== step))
     const name = work === step ? 'althing.transactions.step' : 'althing.transactions.compensate'
     if (work === step) this.#arrangeStops(attempt)
     attempts.set(attempt, work === step ? step : undefined)
@@ -322,14 +349,14 @@ export class Activity {
     this.#execution.listen('cancel', () => void look())
   }
 
-  /** A lost race and the workflow's timeout ask a step to stop. A rollback waits for it, within the step's own timeout. */
+  /** A lost race and the workflow's timeout ask a step to stop. A rollback waits for it. */
   #arrangeStops(attempt: Attempt): void {
     const { record, world, scheduler, deadlineMs } = this.#execution
     const { timeoutMs, isRepeatable } = this.#options
     const isAwaited = isRepeatable && !isCommit(record)
     const lose = (): void => {
       const reason = new AlthingError('aborted', lostRace)
-      if (isAwaited && this.#step.undo !== undefined) attempt.stopping.abort(reason)
+      if (isAwaited && this.#step.undo !== undefined) attempt.askToStop(reason)
       else attempt.abandon(reason)
     }
     // The signal runs the step's code, which must stay out of the function's turn.
@@ -344,7 +371,7 @@ export class Activity {
       if (record.isFinal === true) return
       const reason = new AlthingError('timeout', 'the workflow timed out', { retryable: false })
       this.#execution.goesOn(deadlineMs)
-      if (isAwaited) attempt.stopping.abort(reason)
+      if (isAwaited) attempt.askToStop(reason)
       else attempt.end(reason)
     })
   }

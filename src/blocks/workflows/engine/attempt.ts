@@ -1,6 +1,7 @@
 import { createDeferred } from '../../../core/base/deferred.ts'
 import { formatDurationMs } from '../../../core/base/duration.ts'
 import { LazySignal } from '../../../core/base/lazy-signal.ts'
+import { stuckAfterMs } from '../../../core/block/stuck-work.ts'
 import { AlthingError } from '../../../core/contracts/errors.ts'
 import type { Timer, World } from '../../../core/contracts/world.ts'
 
@@ -11,7 +12,7 @@ export interface AttemptLimits {
   readonly stopMs?: number | undefined
 }
 
-type Alarm = 'answer' | 'heartbeat' | 'save' | 'cancel' | 'spared' | 'deadline' | 'stop'
+type Alarm = 'answer' | 'heartbeat' | 'save' | 'cancel' | 'spared' | 'deadline' | 'ignored' | 'stop'
 
 const heartbeatSaveMs = 1_000
 
@@ -35,13 +36,18 @@ export class Attempt {
   /** The time that the attempt had left when its timeouts last began to run. */
   #clock: { readonly leftMs: number; readonly sinceMs: number }
   #stops = 0
+  /** Absent if the user has set a limit. */
+  readonly #watch: (() => (() => void) | undefined) | undefined
+  #unwatch: (() => void) | undefined
 
-  constructor(world: World, limits: AttemptLimits) {
+  /** `watch` names the attempt as stuck after a while, until its result is called. */
+  constructor(world: World, limits: AttemptLimits, watch: () => (() => void) | undefined) {
     this.#world = world
     this.#limits = limits
+    this.#watch = limits.timeoutMs === Infinity && limits.heartbeatMs === undefined ? watch : undefined
     this.#clock = { leftMs: limits.timeoutMs, sinceMs: world.clock.monotonicMs() }
     this.#expect('answer', limits.timeoutMs)
-    this.#expect('heartbeat', limits.heartbeatMs)
+    this.touch()
   }
 
   async run<Result>(step: () => Result): Promise<Awaited<Result>> {
@@ -50,6 +56,7 @@ export class Attempt {
       return (await this.outcome) as Awaited<Result>
     } finally {
       this.isOver = true
+      this.#unwatch?.()
       for (const timer of this.#alarms.values()) timer.cancel()
     }
   }
@@ -67,12 +74,21 @@ export class Attempt {
 
   cancel(reason: unknown): void {
     const leftMs = this.#sparedUntilMs - this.#world.clock.monotonicMs()
-    if (leftMs > 0) this.after('spared', leftMs, () => this.stopping.abort(reason))
-    else this.stopping.abort(reason)
+    if (leftMs > 0) this.after('spared', leftMs, () => this.askToStop(reason))
+    else this.askToStop(reason)
+  }
+
+  /** For a verdict, such as a cancellation. A step that hangs and has no limit must not hold the rollback for ever. */
+  askToStop(reason: unknown): void {
+    if (this.#watch !== undefined) this.after('ignored', stuckAfterMs, () => this.end(reason))
+    this.stopping.abort(reason)
   }
 
   touch(): void {
-    if (this.#stops === 0) this.#expect('heartbeat', this.#limits.heartbeatMs)
+    if (this.#stops > 0 || this.isOver) return
+    this.#expect('heartbeat', this.#limits.heartbeatMs)
+    this.#unwatch?.()
+    this.#unwatch = this.#watch?.()
   }
 
   /** Returns what lets them run on. Call that once. */
@@ -82,6 +98,7 @@ export class Attempt {
       const { leftMs, sinceMs } = this.#clock
       this.#clock = { leftMs: Math.max(0, leftMs - (clock.monotonicMs() - sinceMs)), sinceMs }
       for (const what of ['answer', 'heartbeat'] as const) this.#expect(what)
+      this.#unwatch?.()
     }
     return () => {
       if (--this.#stops > 0) return

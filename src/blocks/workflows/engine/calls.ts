@@ -35,6 +35,8 @@ export interface CallPlan {
   present?(result: unknown): unknown
   /** It cannot be stopped safely, so it may not join a race. */
   readonly isCertain?: boolean
+  /** Only a limit that the user has not set can fail it. So that failure parks the run, unless it is caught. */
+  readonly hasDefaultLimit?: boolean
 }
 
 interface Pending {
@@ -65,6 +67,8 @@ export class Calls {
   nowMs: number
   /** A step has ended in this task. */
   hasAdvanced = false
+  /** The function has got a failure since its last call. */
+  hasNewFailure = false
   /** How many outcomes the function has got. */
   outcomes = 0
   /** The wait whose message the function has got after all its recorded steps, until it makes another call. */
@@ -89,6 +93,7 @@ export class Calls {
     const { journal, scheduler, replay, draws } = this.#execution
     const origin = this.#originOf(given)
     this.lastMessage = undefined
+    this.hasNewFailure = false
     const [name, drawn] = [replay.reach(given), draws.takeRecent()]
     const known = journal.history.get(name)
     const isProbed = plan.kind === 'wait' && (known?.state ?? 'open') === 'open'
@@ -290,6 +295,8 @@ export class Calls {
       const message = `${name}: ${step.error}${step.isLost === true ? adviceForLosers : ''}`
       const error = new AlthingError(code, message, { cause, details: { step: name } })
       markFailure(error)
+      if (plan.hasDefaultLimit === true) limitError(error)
+      else this.hasNewFailure ||= step.isLost !== true
       outcome.reject(error)
     })
   }

@@ -8,6 +8,7 @@ import type { Execution } from './execution.ts'
 import type { ChildOptions } from './workflow-context.ts'
 import {
   type Child,
+  derivedIdentity,
   hasEnded,
   pathOf,
   placeOf,
@@ -207,11 +208,9 @@ export class Children {
     // The child may have run and been forgotten since a crash, and then only its end is left.
     const guards: RunCommit = { expect: [{ is: 'no-signal', path: own, id: mail }], fence: job.fence }
     // After a restore, a run repeats its children with the same keys. After a resume, those may have been compensated.
-    const { isScheduled, resumed } = this.#execution.record
-    const first =
-      resumed === undefined
-        ? { ...record, isScheduled, nonce: digestOf(mail).slice(0, record.nonce.length) }
-        : record
+    const { isScheduled, resumed, seed = record.seed ?? '' } = this.#execution.record
+    const identity = derivedIdentity(digestOf(mail).slice(0, record.nonce.length), seed)
+    const first = resumed === undefined ? { ...record, isScheduled, ...identity } : record
     if (await parts.runs.commit(joined(startOf(parts, path, first), guards))) return undefined
     const found = await parts.runs.read(path)
     if ((await parts.runs.signal(own, mail)) !== undefined) return undefined

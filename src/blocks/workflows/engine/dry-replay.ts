@@ -12,17 +12,15 @@ export function dryReplayOf(world: World, definition: WorkflowDefinition): DryRe
     const record = given as RunRecord
     const version = record.quirks?.neededVersion
     if (version !== undefined) return { problem: `it needs Althing ${version} or later` }
-    const [wasUnchecked, isNew] = [record.isInputUnchecked, record.steps.length === 0]
+    const [wasUnchecked, wasRaw] = [record.isInputUnchecked, record.isInputRaw]
     const run = new WorkflowRun(new Journal({ world } as RunParts, unstoredRun(path, record)), definition)
     const problem = await run.check(signal)
-    const failure =
-      isNew && run.ownError !== undefined ? `it would fail at its start: ${run.ownError}` : undefined
     const warning =
-      record.isInputUnchecked === wasUnchecked
+      record.isInputUnchecked === wasUnchecked || wasRaw
         ? undefined
         : 'the schema refuses the stored input, but this run began without that check and goes on with it'
     const change = run.stateChange
-    if (change === undefined) return { problem: problem ?? failure, warning }
+    if (change === undefined) return { problem, warning }
     return { problem, warning: `the replay changes the stored ${change.field}`, detail: change.values }
   }
 }

@@ -12,6 +12,7 @@ import { FunctionPass } from './function-pass.ts'
 import { FunctionTurns } from './function-turns.ts'
 import type { Journal } from './journal.ts'
 import type { Lifecycle } from '../model/lifecycle.ts'
+import type { CourseOf } from './loser-trial.ts'
 import { SignalWaits } from './signal-waits.ts'
 import { Replay } from './replay.ts'
 import {
@@ -59,7 +60,7 @@ export class Execution {
   /** The end of the task that listens for each. */
   readonly #watches = new Map<string, AbortSignal>()
 
-  constructor(journal: Journal, definition: WorkflowDefinition) {
+  constructor(journal: Journal, definition: WorkflowDefinition, courseOf: CourseOf) {
     this.world = journal.parts.world
     this.journal = journal
     this.record = journal.record
@@ -75,7 +76,7 @@ export class Execution {
         this.scheduler.notify()
     })
     this.calls = new Calls(this)
-    this.signals = new SignalWaits(this)
+    this.signals = new SignalWaits(this, courseOf)
   }
 
   get deadlineMs(): number {

@@ -43,6 +43,8 @@ export class FunctionPass {
   hasRunSteps = false
   /** How many reasons there are to replay the function before any further attempt. */
   spoiled = 0
+  /** Each recognizes the errors with which an agent framework ends its run, such as that of a guardrail. */
+  readonly verdicts = new Set<(error: unknown) => boolean>()
   readonly #execution: Execution
   readonly #open = new Set<Scope>()
   #failure: { readonly error: unknown } | undefined
@@ -141,6 +143,10 @@ export class FunctionPass {
   /** A step or callback may never settle, and its calls after the task's end do nothing. */
   endTask(): void {
     for (const scope of this.#open) this.#close(scope)
+  }
+
+  isVerdict(error: unknown): boolean {
+    return [...this.verdicts].some((isOwn) => isOwn(error))
   }
 
   noteFailure(error: unknown): void {

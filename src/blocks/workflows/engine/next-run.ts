@@ -12,13 +12,15 @@ export async function startWithSignal(
   runs: RunStore,
   { path, record }: RunHead,
   ended: RunHead | undefined,
-  [id, { signal, value }]: InboxEntry,
+  [id, { signal, value, isInput }]: InboxEntry,
 ): Promise<RunCommit> {
   const start: RunCommit =
     ended !== undefined
       ? await startAfter(runs, ended, record)
       : { expect: [{ is: 'not-open', path }], changes: [{ do: 'start', path, record, replacesEnded: true }] }
-  return joined(start, { changes: [{ do: 'send', path, id, signal: { signal, value, hasStarted: true } }] })
+  return joined(start, {
+    changes: [{ do: 'send', path, id, signal: { signal, value, isInput, hasStarted: true } }],
+  })
 }
 
 /** Call it in the job that ended the run, so that a crash in between repeats it. Each signal starts at most one run. */

@@ -2,7 +2,7 @@
 import { digestOf } from '../../../core/block/digest.ts'
 import type { RepeatedStart } from '../storage/run-jobs.ts'
 import type { RunParts } from '../commits/run-parts.ts'
-import { pathOf } from '../model/run-record.ts'
+import { derivedIdentity, pathOf } from '../model/run-record.ts'
 import { newTurn, startingAt } from '../commits/run-start.ts'
 import { storeStagedStart } from './staged-start.ts'
 
@@ -19,7 +19,7 @@ export async function storeRepeatedStart(
     // `workflow.now()` starts here, so a late run knows its period.
     run: { number: 1, atMs: Number(id.slice(id.lastIndexOf('@') + 1)) },
     isScheduled: true as const,
-    nonce: digestOf([each.nonce, id]).slice(0, each.nonce.length),
+    ...derivedIdentity(digestOf([each.nonce, id]).slice(0, each.nonce.length), each.nonce),
   }
   await storeStagedStart(parts, { path: pathOf(name, id), record })
 }

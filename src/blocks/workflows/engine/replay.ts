@@ -69,6 +69,11 @@ export class Replay {
     return this.#held.some(({ name }) => indexOf(name) > (missing?.index ?? Infinity))
   }
 
+  /** The names of the function's calls so far. */
+  get reached(): string[] {
+    return [...this.#reached]
+  }
+
   /** There were no steps before. */
   get isFirst(): boolean {
     return this.#newest === undefined

@@ -50,9 +50,12 @@ type WaitOptions = Parameters<WorkflowContext['waitFor']>[1]
 type Transact = (data: never, context: StepContext) => unknown
 type AnyTransaction = TransactionOptions<never, never>
 
-const stepTimeoutMs = 300_000
 const stopTimeouts = { minMs: 10_000, maxMs: 60_000 }
 const locksMax = 64
+/** The longest waiter of a deadlock fails, as if every wait without a limit had this one. */
+const nominalLockWaitMs = 30_000
+/** After about five minutes, a wait without a limit shows as parked. */
+const lockLooks = 400
 const retryOptions = ['compensate', 'attempts', 'backoff', 'timeout', 'formerly']
 const stepOptions = [...retryOptions, 'heartbeatTimeout', 'stopTimeout', 'retryFor']
 
@@ -89,8 +92,7 @@ export class RunContext implements WorkflowContext {
     name = this.#execution.replay.recordedName(name, options.formerly)
     const limits = this.#limitsOf(options)
     const stopMs = durationArgument('stopTimeout', stopTimeout ?? defaultStopMs(limits.timeoutMs))
-    const timeoutMs = limits.timeoutMs === Infinity ? stepTimeoutMs : limits.timeoutMs
-    const undo = this.#undoOf(options, { stopMs, timeoutMs, backoff: limits.backoff })
+    const undo = this.#undoOf(options, { stopMs, timeoutMs: limits.timeoutMs, backoff: limits.backoff })
     const retryForMs = retryFor === undefined ? undefined : durationArgument('retryFor', retryFor)
     const work = { ...limits, stopMs, isRepeatable: true, run: (context: RunningStep) => run(context) }
     const traits = { isBranch, effect: options[stepEffect] }
@@ -127,7 +129,7 @@ export class RunContext implements WorkflowContext {
     const { id, key, tags, timeout = definition.defaults?.childTimeoutMs } = options
     return calls.make(name, {
       kind: 'child',
-      undo: this.#undoOf(options, { timeoutMs: stepTimeoutMs, stopMs: defaultStopMs(stepTimeoutMs) }),
+      undo: this.#undoOf(options, { timeoutMs: Infinity, stopMs: stopTimeouts.maxMs }),
       begin: (call) => children.run(call, { name: workflow.name, form, input, id, key, tags, timeout }),
     })
   }
@@ -171,11 +173,11 @@ export class RunContext implements WorkflowContext {
     assertKnownOptions(options, ['timeout'])
     const forMs = durationArgument('timeout', options.timeout ?? '7d', 1)
     // An atomic step is stored before the function gets its result, so no token leaves the run before it is valid.
-    const work = { run: () => newToken(this.#execution, forMs), timeoutMs: stepTimeoutMs, isAtomic: true }
+    const work = { run: () => newToken(this.#execution, forMs), timeoutMs: Infinity, isAtomic: true }
     const step = `token for ${checkedName('token', name)}`
     return this.#activity<IssuedToken>(step, work, undefined, { isInternal: true }).then((issued) => {
       const waits = new TokenWaits(this.#execution, issued)
-      return { ...issued, wait: () => waits.wait(name) }
+      return { ...issued, wait: () => waits.wait(name, options.timeout === undefined) }
     })
   }
 
@@ -183,7 +185,7 @@ export class RunContext implements WorkflowContext {
     const { world } = this.#execution
     const changes = (): RunChange[] =>
       id === undefined ? [] : [{ do: 'reply', id, reply, untilMs: world.clock.wallMs() + this.record.keepMs }]
-    const work = { run: () => {}, changes, timeoutMs: stepTimeoutMs, isAtomic: true }
+    const work = { run: () => {}, changes, timeoutMs: Infinity, isAtomic: true }
     return this.#activity(`reply to ${name}`, work, undefined, { isInternal: true })
   }
 
@@ -223,7 +225,7 @@ export class RunContext implements WorkflowContext {
           lifecycle.fail(step, { error: 'no signal came in time' })
           call.finish()
         }
-        call.stop = signals.wait(`signal ${signal}`, onSignal, { dueMs: step.dueMs, onDue, interest })
+        call.stop = signals.wait(`signal ${signal}`, onSignal, { step, dueMs: step.dueMs, onDue, interest })
       },
     })
   }
@@ -258,14 +260,18 @@ export class RunContext implements WorkflowContext {
   lock(name: string, options: Parameters<WorkflowContext['lock']>[1] = {}): Promise<Fence> {
     assertKnownOptions(options, ['waitTimeout'])
     const key = lockKeyOf(name)
-    const waitMs = this.#waitMs(`lock ${name}`, 'waitTimeout', options.waitTimeout ?? '30s')
+    const waitMs = this.#waitMs(`lock ${name}`, 'waitTimeout', options.waitTimeout ?? nominalLockWaitMs)
     const { lifecycle, journal, record } = this.#execution
     const locks = new Set(record.locks).add(key)
     if (locks.size > locksMax)
       return Promise.reject(refusal('too-large', `a workflow may hold at most ${locksMax} locks`))
     lifecycle.note({ locks: [...locks] })
     const run = ({ attempt }: StepContext): Promise<Fence> => takeLock(journal, key, attempt)
-    const work = { run, waitMs, timeoutMs: pauses.maxMs, backoff: { ...pauses, maxMs: 1_000 } }
+    const limits =
+      options.waitTimeout === undefined
+        ? { waitMs: Infinity, attempts: lockLooks, isOpenEnded: true }
+        : { waitMs }
+    const work = { run, ...limits, timeoutMs: pauses.maxMs, backoff: { ...pauses, maxMs: 1_000 } }
     return this.#activity(`lock ${name}`, work, undefined, { lock: { key, waitMs } })
   }
 
@@ -407,11 +413,9 @@ export class RunContext implements WorkflowContext {
     const { defaults = {} } = this.#execution.definition
     const heartbeatMs =
       heartbeatTimeout === undefined ? undefined : durationArgument('heartbeatTimeout', heartbeatTimeout, 1)
-    const isUnlimited = timeout === undefined && heartbeatMs !== undefined
+    const limit = timeout ?? (heartbeatMs === undefined ? defaults.stepTimeoutMs : undefined)
     return {
-      timeoutMs: isUnlimited
-        ? Infinity
-        : durationArgument('timeout', timeout ?? defaults.stepTimeoutMs ?? stepTimeoutMs),
+      timeoutMs: limit === undefined ? Infinity : durationArgument('timeout', limit),
       heartbeatMs,
       backoff: backoff === undefined ? defaults.backoff : backoffFrom(backoff),
       attempts: wholeNumber('attempts', attempts ?? defaults.attempts ?? patientRetries.attempts, 1, 1e6),

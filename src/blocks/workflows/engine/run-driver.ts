@@ -10,6 +10,7 @@ import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import { replaces } from '../../../core/contracts/known-options.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { Timer, World } from '../../../core/contracts/world.ts'
+import type { NamedSchemas } from '../../../core/schemas/standard-schema.ts'
 import { withOutput } from './run-output.ts'
 import { releaseIfDue } from './delayed-start.ts'
 import { storeRepeatedStart } from './repeated-start.ts'
@@ -22,7 +23,8 @@ import { deliverStagedSignal } from './staged-signal.ts'
 import { storeStagedStart } from './staged-start.ts'
 import { RefusalLog } from '../../../core/retries/refusal-wait.ts'
 import { traceSuspension, traceWorkflow } from '../commits/workflow-trace.ts'
-import { workflowDefaults, type WorkflowOptions } from './workflow-options.ts'
+import { SharedOptions, statedIn, usualParkAfter } from './shared-options.ts'
+import type { WorkflowOptions } from './workflow-options.ts'
 import { firstIdOf, KeyShares, shareKeyOf } from './key-shares.ts'
 import {
   type Handler,
@@ -67,7 +69,8 @@ interface Fresh {
 }
 
 type Code = Pick<WorkflowDefinition, 'body' | 'isChecked'>
-type DefinitionOptions = WorkflowOptions & Pick<WorkflowDefinition, 'schema'>
+type DefinitionOptions = WorkflowOptions &
+  Pick<WorkflowDefinition, 'schema'> & { readonly signals?: NamedSchemas }
 
 const freshMs = 100
 const turnChecks = { minMs: 30_000, maxMs: 3_600_000 }
@@ -80,6 +83,7 @@ export class RunDriver {
   /** By queue. */
   readonly #definitions = new Map<string, WorkflowDefinition>()
   readonly #slots = new Map<string, LentSlots>()
+  readonly #options = new Map<string, SharedOptions>()
   /** By path. */
   readonly #fresh = new Map<string, Fresh>()
   readonly #shares = new WeakMap<WorkflowDefinition, KeyShares>()
@@ -102,7 +106,9 @@ export class RunDriver {
     const ownPaths = family.map((each) => `${keySegment('name', each)}/`)
     if (typeof code.body !== 'function') throw invalidArgument('body', code.body, 'an async function')
     if (!replaces(options) && this.#definitions.has(queue)) throw alreadyDefined(name)
+    const stated = statedIn(options)
     const definition = definitionOf(this.parts.world, code, options)
+    const shared = this.#options.get(queue) ?? new SharedOptions(this.parts, name)
     const { exclude: _, ...limits } = perKey ?? {}
     const shares = new KeyShares(this.parts, concurrency)
     const lent: LentSlots = new LentSlots(
@@ -132,21 +138,27 @@ export class RunDriver {
       }
     }
     const { parts } = this
-    this.#work(queue, concurrency, withOutput(parts, options.output, handle))
+    const task = withOutput(parts, options.output, handle)
+    wholeNumber('concurrency', concurrency, 1, 10_000)
+    shared.define(definition, stated)
+    this.#work(queue, concurrency, task, shared)
     parts.jobs.takeTurns?.(parts, queue, perKey && { concurrency, perKey: limits })
     this.#definitions.set(queue, definition)
     if (code.isChecked) dryStart()?.defined(name, dryReplayOf(parts.world, definition))
     this.#slots.set(queue, lent)
     this.#lend(queue, 0)
-    return async () => {
-      if (this.#definitions.get(queue) !== definition) return
-      this.#definitions.delete(queue)
-      this.#slots.delete(queue)
-      parts.jobs.takeTurns?.(parts, queue, undefined)
-      const stopped = Promise.all([parts.jobs.stop?.(queue), parts.ownTasks?.drain(queue)])
-      lent.drain()
-      await stopped
-    }
+    return () => this.#stop(queue, definition, lent)
+  }
+
+  async #stop(queue: string, definition: WorkflowDefinition, lent: LentSlots): Promise<void> {
+    const { parts } = this
+    if (this.#definitions.get(queue) !== definition) return
+    this.#options.get(queue)?.close()
+    for (const byQueue of [this.#definitions, this.#slots, this.#options]) byQueue.delete(queue)
+    parts.jobs.takeTurns?.(parts, queue, undefined)
+    const stopped = Promise.all([parts.jobs.stop?.(queue), parts.ownTasks?.drain(queue)])
+    lent.drain()
+    await stopped
   }
 
   #lend(queue: string, count: number): void {
@@ -154,9 +166,9 @@ export class RunDriver {
     this.parts.ownTasks?.lend?.(queue, count)
   }
 
-  #work(queue: string, concurrency: number, task: Handler<RunJob>): void {
+  #work(queue: string, concurrency: number, task: Handler<RunJob>, shared: SharedOptions): void {
     const { parts } = this
-    wholeNumber('concurrency', concurrency, 1, 10_000)
+    this.#options.set(queue, shared)
     parts.jobs.work(
       queue,
       concurrency,
@@ -165,6 +177,7 @@ export class RunDriver {
         if ('repeats' in data) return storeRepeatedStart(parts, data, id)
         return 'signal' in data ? deliverStagedSignal(parts, data) : storeStagedStart(parts, data)
       },
+      shared,
     )
   }
 
@@ -248,6 +261,7 @@ export class RunDriver {
   }
 
   async close(): Promise<void> {
+    for (const shared of this.#options.values()) shared.close()
     await this.parts.jobs.close()
     for (const { timeout } of this.#fresh.values()) timeout?.cancel()
     this.#cache.clear()
@@ -361,29 +375,15 @@ function alreadyDefined(name: string): Error {
   )
 }
 
-/** Throws `invalid-argument`. */
-function definitionOf(
-  world: World,
-  { body, isChecked }: Code,
-  options: DefinitionOptions,
-): WorkflowDefinition {
-  const { parkAfter = 25, abortOnCancel, perKey, reportParked = false } = options
-  for (const [field, value] of Object.entries({ abortOnCancel, reportParked }))
-    if (value !== undefined && typeof value !== 'boolean')
-      throw invalidArgument(field, value, 'true or false')
+/** {@link SharedOptions} adds the rest. */
+function definitionOf(world: World, code: Code, options: DefinitionOptions): WorkflowDefinition {
   return {
-    body,
-    isChecked,
+    ...code,
+    parkAfter: usualParkAfter,
     schema: options.schema,
-    takesTurns: perKey !== undefined,
-    uncounted: perKey?.exclude,
+    signals: options.signals && new Map(Object.entries(options.signals)),
     hasOutput: options.output !== undefined,
-    abortOnCancel,
-    reportParked,
-    defaults: workflowDefaults(options),
     refusals: new RefusalLog(world),
     changedFields: new Set(),
-    parkAfter: wholeNumber('parkAfter', parkAfter, 1, Number.MAX_SAFE_INTEGER),
-    retriesParked: options.parkAfter === undefined,
   }
 }

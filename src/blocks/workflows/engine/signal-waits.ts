@@ -1,10 +1,17 @@
+import { updatePrefix } from '../commits/run-inbox.ts'
 import { claimOf, type QueuedUpdate, updateGraceMs, withdrawalOf } from '../commits/update-claims.ts'
 import { updateIdIn } from '../model/values.ts'
-import type { StoredSignal } from '../storage/run-store.ts'
+import type { StepRecord } from '../model/run-record.ts'
+import { storedError } from '../../../core/retries/stored-error.ts'
+import type { InboxEntry, StoredSignal } from '../storage/run-store.ts'
 import type { Execution } from './execution.ts'
+import { type CourseOf, isNoticed } from './loser-trial.ts'
 import type { Interest } from './promise-interest.ts'
+import { type CheckedSignal, checkSignal, schemaOf } from './signal-checks.ts'
 
 interface Wait {
+  /** Of a wait for a signal or update. */
+  readonly step?: StepRecord | undefined
   readonly dueMs?: number | undefined
   onDue?(this: void): void
   interest?(this: void): Interest | undefined
@@ -14,6 +21,8 @@ interface Waiter extends Wait {
   onSignal(this: void, signal: StoredSignal): void
   /** The number of the function's outcomes when this loser first left a signal alone. */
   sparedAt?: number
+  /** Whether the function would notice this loser's callback, and its number of outcomes when that was tried. */
+  trial?: { readonly isNoticed: boolean; readonly outcomes: number }
 }
 
 /** A loop of steps may depend on a loser's callback, which must then run at last. */
@@ -28,24 +37,30 @@ export class SignalWaits {
   readonly expected = new Set<string>()
   /** By entry: false if the update was withdrawn. */
   readonly #claims = new Map<string, boolean>()
-  #isClaiming = false
+  /** By entry: what the schema has said. */
+  readonly #checks = new Map<string, CheckedSignal>()
+  readonly #courseOf: CourseOf
+  /** The oldest signal waits for a claim, a check or a trial. */
+  #isDeciding = false
   #isStale = true
   #isReading = false
 
-  constructor(execution: Execution) {
+  constructor(execution: Execution, courseOf: CourseOf) {
     this.#execution = execution
+    this.#courseOf = courseOf
     for (const { child } of execution.record.steps)
       if (child && child.state !== 'ended') this.expected.add(child.mail)
   }
 
   /** Calls `onSignal` or `onDue`, unless the returned function is called first. */
-  wait(topic: string, onSignal: Waiter['onSignal'], { dueMs, onDue, interest }: Wait = {}): () => void {
+  wait(topic: string, onSignal: Waiter['onSignal'], { step, dueMs, onDue, interest }: Wait = {}): () => void {
     const waiters = this.#waiters.get(topic) ?? new Set()
     const end = (): void => {
       endTimer()
       if (waiters.delete(waiter) && waiters.size === 0) this.#waiters.delete(topic)
     }
     const waiter: Waiter = {
+      step,
       dueMs,
       interest,
       onSignal: (signal) => {
@@ -74,29 +89,25 @@ export class SignalWaits {
 
   /** Ends one wait. `wait`: timers must not fire yet, since a signal may be there. `again`: in the next turn. */
   take(): 'taken' | 'none' | 'wait' | 'again' {
-    const { inbox, run } = this.#execution.journal
+    const { inbox, run, record } = this.#execution.journal
     if (this.#waiters.size === 0) return 'none'
-    if (this.#isClaiming) return 'wait'
+    if (this.#isDeciding) return 'wait'
     for (const [id, entry] of inbox) {
       const isClaimed = this.#claims.get(id)
-      const isDropped = isClaimed === undefined ? this.#hasExpired(entry) : !isClaimed
+      const isSkipped = id === record.droppedSignal
+      const isDropped = isSkipped || (isClaimed === undefined ? this.#hasExpired(entry) : !isClaimed)
       const topic = entry.signal === undefined ? id : `signal ${entry.signal}`
-      const waiter = isDropped ? undefined : this.#waiterFor(topic)
-      if (waiter === 'again') return waiter
+      const waiter = isDropped ? undefined : this.#waiterFor(topic, entry)
+      if (waiter === 'again' || waiter === 'wait') return waiter
       if (!isDropped && !waiter && (entry.signal !== undefined || this.expected.has(id))) continue
       if (inbox.isFull) {
         void this.#execution.scheduler.save()
         return 'wait'
       }
       const update = entry.untilMs === undefined ? undefined : updateIdIn(entry.value)
-      if (update !== undefined && isClaimed === undefined) {
-        void this.#execution.scheduler.busy(this.#claim({ run, entry: [id, entry], id: update }, isDropped))
-        return 'wait'
-      }
-      this.#claims.delete(id)
-      inbox.take(id, entry)
-      waiter?.onSignal(entry)
-      return 'taken'
+      if (update !== undefined && isClaimed === undefined)
+        return this.#decide(this.#claim({ run, entry: [id, entry], id: update }, isDropped))
+      return this.#hand([id, entry], waiter)
     }
     if (!this.#isStale && !this.#isReading) return 'none'
     if (!this.#isReading) void this.#execution.scheduler.busy(this.#read())
@@ -108,6 +119,44 @@ export class SignalWaits {
     if (this.#waiters.size > 0 && attempts.size > 0) this.#execution.listen('signal', () => this.refresh())
   }
 
+  #decide(work: Promise<unknown>): 'wait' {
+    this.#isDeciding = true
+    void this.#execution.scheduler.busy(work.then(() => (this.#isDeciding = false)))
+    return 'wait'
+  }
+
+  /** The sender of a refused update gets the error. A refused signal stays, and parks the run. */
+  #hand([id, entry]: InboxEntry, waiter: Waiter | undefined): 'taken' | 'wait' {
+    const { journal, definition, record } = this.#execution
+    const schema = waiter && schemaOf(definition, entry)
+    const checked = this.#checks.get(id)
+    if (schema !== undefined && checked === undefined)
+      return this.#decide(checkSignal(schema, entry).then((result) => this.#checks.set(id, result)))
+    if (waiter && checked && 'refusal' in checked) {
+      const update = entry.signal?.startsWith(updatePrefix) === true ? updateIdIn(entry.value) : undefined
+      if (update === undefined) return this.#park(id, waiter.step?.name, checked.refusal)
+      journal.inbox.reply(update, { error: storedError(checked.refusal) }, record.keepMs)
+      journal.lifecycle.hasNews = true
+    } else waiter?.onSignal({ ...entry, ...checked })
+    if (id === record.droppedSignal) journal.lifecycle.note({ droppedSignal: undefined })
+    this.#claims.delete(id)
+    this.#checks.delete(id)
+    journal.inbox.take(id, entry)
+    return 'taken'
+  }
+
+  /** No timer fires meanwhile, since the signal has come in time. */
+  #park(refusedSignal: string, signalWait: string | undefined, refusal: unknown): 'wait' {
+    const { lifecycle } = this.#execution
+    if (lifecycle.phase !== 'running') return 'wait'
+    const { error } = this.#execution.failureOf(refusal)
+    const text = `the schema refuses the signal "${signalWait}": ${error}. Let the schema accept it, or skip to drop it`
+    lifecycle.suspend(text, { signalWait, refusedSignal })
+    if (text !== lifecycle.earlierBug?.text)
+      this.#execution.log('error', 'a workflow is parked because its schema refuses a signal', text)
+    return 'wait'
+  }
+
   #hasExpired({ untilMs }: StoredSignal): boolean {
     const { world } = this.#execution
     return untilMs !== undefined && world.clock.wallMs() > untilMs + updateGraceMs
@@ -116,24 +165,32 @@ export class SignalWaits {
   /** An expired update is withdrawn in its caller's place, unless an earlier task has claimed it. */
   async #claim(update: QueuedUpdate, hasExpired: boolean): Promise<void> {
     const { journal, world } = this.#execution
-    this.#isClaiming = true
     const commit = (hasExpired ? withdrawalOf : claimOf)(update, world.clock.wallMs())
     const isWritten = await journal.throughOutage(() => journal.parts.runs.commit(commit))
     this.#claims.set(update.entry[0], isWritten !== hasExpired)
-    this.#isClaiming = false
   }
 
   /** The oldest that is wanted. A race's loser gets a signal only for its callbacks, or instead of a timeout. */
-  #waiterFor(topic: string): Waiter | 'again' | undefined {
-    let loser: Waiter | undefined
+  #waiterFor(topic: string, { value }: StoredSignal): Waiter | 'again' | 'wait' | undefined {
+    const { calls, record, world } = this.#execution
+    const losers: Waiter[] = []
+    const isDue = ({ dueMs = Infinity }: Waiter): boolean => dueMs <= world.clock.wallMs()
     for (const waiter of this.#waiters.get(topic) ?? []) {
       const interest = waiter.interest ? waiter.interest() : 'wanted'
       if (interest === undefined) return 'again'
       if (interest === 'wanted') return waiter
-      const isDue = (waiter.dueMs ?? Infinity) <= this.#execution.world.clock.wallMs()
-      if (isDue || (interest === 'callbacks' && !this.#spares(waiter))) loser ??= waiter
+      if (isDue(waiter) || (interest === 'callbacks' && !this.#spares(waiter))) losers.push(waiter)
     }
-    return loser
+    const { outcomes } = calls
+    for (const loser of losers) {
+      if (isDue(loser) || loser.step === undefined) return loser
+      if (loser.trial?.outcomes !== outcomes) {
+        const trial = isNoticed(this.#courseOf, record, loser.step, value)
+        return this.#decide(trial.then((isNoticed) => (loser.trial = { isNoticed, outcomes })))
+      }
+      if (loser.trial.isNoticed) return loser
+    }
+    return undefined
   }
 
   /** The answer to a step may come before the step's own result, and so before the wait that it is meant for. */

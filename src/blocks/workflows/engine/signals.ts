@@ -19,6 +19,8 @@ export interface Signal {
   readonly name: string
   /** JSON text. */
   readonly value: string
+  /** No schema has changed the value. */
+  readonly isInput?: true | undefined
   readonly key?: string | undefined
   /** Stored with the signal if the workflow is not running. */
   readonly start?: RunRecord
@@ -53,7 +55,7 @@ export async function sendSignal(
   options?: CallOptions,
 ): Promise<SignalOutcome | 'started'> {
   const { runs, jobs } = parts
-  const { name, key, start } = signal
+  const { name, key, start, value, isInput } = signal
   const sentId = signal.sentId ?? (key === undefined ? undefined : sentIdOf(path, name, key))
   for (let isFirst = true; ; isFirst = false) {
     const recipient = await runs.recipient(path, sentId, options)
@@ -64,7 +66,7 @@ export async function sendSignal(
     if (record === undefined && head === undefined) throw unknownRun(path)
     if (head && record?.state !== 'running' && start === undefined && !name.startsWith(updatePrefix)) {
       const isNoted = awaitsRepair(head.record) && head.record.atMs === (signal.startMs ?? head.record.atMs)
-      const late = isNoted && { id: sentId ?? jobs.newId(), signal: name, value: signal.value }
+      const late = isNoted && { id: sentId ?? jobs.newId(), signal: name, value, isInput }
       if (late && !(await noteLateSignal(runs, head, late, options))) continue
     }
     if (record === undefined || signal.isRefused) return 'ended'
@@ -92,7 +94,7 @@ async function toOpenRun(
   signal: Signal,
   options?: CallOptions,
 ): Promise<RunCommit> {
-  const [{ path, record }, { name, value, start, untilMs }] = [run, signal]
+  const [{ path, record }, { name, value, isInput, start, untilMs }] = [run, signal]
   const wake = { queue: record.queue, path, id: jobs.newId(), priority: record.priority }
   await assertRoom(path, inbox, signal, options)
   const id = `signal-${wake.id}`
@@ -104,7 +106,7 @@ async function toOpenRun(
         do: 'send',
         path,
         id,
-        signal: { signal: name, value, untilMs, start: start && withoutTurn(start) },
+        signal: { signal: name, value, isInput, untilMs, start: start && withoutTurn(start) },
       },
     ],
     wake: { ...wake, id: jobOfSignal(id) },
@@ -130,7 +132,7 @@ async function toNewRun(
   const expect: RunCondition[] = [ended ? { is: 'unchanged', run: ended } : { is: 'not-ended', path }]
   const wake = firstWake({ jobs, world }, path, record)
   await assertRoom(path, inbox, signal, options)
-  const first = { signal: signal.name, value: signal.value }
+  const first = { signal: signal.name, value: signal.value, isInput: signal.isInput }
   return joined(await startWithSignal(runs, { path, record }, ended, [`signal-${wake.id}`, first]), {
     expect,
     wake,

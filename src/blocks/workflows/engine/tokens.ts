@@ -99,7 +99,7 @@ export class TokenWaits {
     this.#names = namesOf(execution.journal.path, token)
   }
 
-  wait<Value>(name: string): Promise<Value> {
+  wait<Value>(name: string, hasDefaultLimit: boolean): Promise<Value> {
     const { calls, lifecycle, record } = this.#execution
     const { signal } = this.#names
     const begin = (call: Call): void => {
@@ -109,7 +109,7 @@ export class TokenWaits {
       lifecycle.startTimer(call.step, this.#expiresAtMs - call.step.atMs)
       this.#listen(call, () => void this.#expire(call))
     }
-    return calls.make(name, { kind: 'wait', traits: { token: signal }, begin })
+    return calls.make(name, { kind: 'wait', traits: { token: signal }, hasDefaultLimit, begin })
   }
 
   #listen(call: Call, onDue: () => void): void {

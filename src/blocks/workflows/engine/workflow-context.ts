@@ -52,7 +52,7 @@ export interface StepOptions<Result = unknown> {
    * past the point of no return, go from 200 ms to 30 s.
    */
   readonly backoff?: BackoffOption
-  /** The time limit for each attempt. Default `'5m'`. */
+  /** The time limit for each attempt. Default: none. After five minutes without a heartbeat, a step is named as stuck. */
   readonly timeout?: Duration
 }
 
@@ -71,7 +71,7 @@ export interface WorkflowStepOptions<Result = unknown> extends StepOptions<Resul
   compensate?(result: Result | undefined, context: CompensationContext): unknown
   /**
    * An attempt fails after this long without a heartbeat. A chunk of its live output
-   * counts as one. If it is set, `timeout` defaults to no limit.
+   * counts as one. If it is set, the definition's `stepTimeout` does not apply.
    */
   readonly heartbeatTimeout?: Duration
   /**
@@ -99,7 +99,7 @@ export interface Update<Value = unknown, Reply = unknown> {
 
 /** Options for `workflow.createToken`. */
 export interface WorkflowTokenOptions {
-  /** How long the token takes an answer, counted from its creation. Default `'7d'`. */
+  /** How long the token takes an answer, counted from its creation. Default `'7d'`, after which an uncaught `timeout` parks the run. */
   readonly timeout?: Duration
 }
 
@@ -325,7 +325,7 @@ export interface WorkflowContext<NextInput = unknown> {
   pointOfNoReturn(): Promise<void>
   /**
    * Acquires an application-level lock by name, which the workflow holds until it ends, even across crashes.
-   * Fails if the lock is not free within `waitTimeout` (default `'30s'`). A deadlock fails it early.
+   * It waits until the lock is free, or for `waitTimeout` if you set that. A deadlock fails it.
    */
   lock(name: string, options?: { readonly waitTimeout?: Duration }): Promise<Fence>
   /**
@@ -348,6 +348,6 @@ export interface WorkflowContext<NextInput = unknown> {
   now(): number
   /** A replay-safe `Math.random()`. */
   random(): number
-  /** A replay-safe `crypto.randomUUID()`. */
+  /** A replay-safe `crypto.randomUUID()`. It cannot be computed from the run's id or keys. */
   uuid(): string
 }

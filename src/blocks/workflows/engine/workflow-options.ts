@@ -9,13 +9,13 @@ import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { queueSettings, type RateOption } from '../../queues/queue-settings.ts'
 import { uncountedStates } from './turns.ts'
 
-/** Options for a workflow's definition. */
+/** Options for a workflow's definition. Those that govern its runs also hold in running workers that omit them. */
 export interface WorkflowOptions {
   /** The `attempts` of each step that sets none. With this limit, a long outage fails the step. */
   readonly attempts?: number
   /** The `backoff` of each step that sets none. */
   readonly backoff?: BackoffOption
-  /** The `timeout` of each step that sets neither that nor `heartbeatTimeout`. */
+  /** The `timeout` of each step that sets neither that nor `heartbeatTimeout`. Default: none. */
   readonly stepTimeout?: Duration
   /** The `timeout` of each child that sets none. */
   readonly childTimeout?: Duration

@@ -1,9 +1,10 @@
 import { backoffMs } from '../../../core/base/backoff.ts'
+import { crashReason, maxCrashes } from '../../../core/block/interrupted-work.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { untilAborted } from '../../../core/contracts/waiting.ts'
 import { wishOf } from '../../../core/retries/retry-errors.ts'
 import { jsonText } from '../model/json-text.ts'
-import { isBug, type ThrowSite } from '../model/bugs.ts'
+import { isBug, isMistake, type ThrowSite } from '../model/bugs.ts'
 import type { Calls } from './calls.ts'
 import { Journal } from './journal.ts'
 import { Execution } from './execution.ts'
@@ -16,9 +17,10 @@ import type { WorkflowDefaults } from './workflow-options.ts'
 import { type RunHead, unstoredRun } from '../storage/run-store.ts'
 import type { StandardSchema } from '../../../core/schemas/standard-schema.ts'
 import { isWorkflow, type RunRecord } from '../model/run-record.ts'
-import { storedInput } from '../model/stored-input.ts'
+import { rawInput, type StoredInput, storedInput } from '../model/stored-input.ts'
 import type { Patch } from './replay.ts'
 import type { StateChange } from './state-drift.ts'
+import { isStepFailure } from './unawaited-failures.ts'
 import { restingTurn, type UncountedState } from './turns.ts'
 
 export interface WorkflowDefinition {
@@ -38,6 +40,7 @@ export interface WorkflowDefinition {
   /** The fields of the state whose change by a replay this process has logged. */
   readonly changedFields?: Set<string>
   readonly schema?: StandardSchema | undefined
+  readonly signals?: ReadonlyMap<string, StandardSchema> | undefined
   /** The function is the user's, and must reach every step of its history. */
   readonly isChecked: boolean
 }
@@ -48,6 +51,8 @@ class RefusedInput extends Error {}
 const stickyFrom = 200
 const maxChangedFields = 20
 const maxTrialReplays = 32
+/** A task may last through many steps, each of which may see a crash. */
+const maxTaskCrashes = 5 * maxCrashes
 const bugPauses = { minMs: 1_000, maxMs: 60_000 }
 
 /** One run of the function of a workflow. Its first task replays the history; each task goes on until the workflow ends or has to wait. */
@@ -55,8 +60,6 @@ export class WorkflowRun {
   readonly journal: Journal
   readonly #execution: Execution
   readonly #context: RunContext
-  /** The error with which the function has decided to fail, unless that came from a step or from `reject`. */
-  ownError: string | undefined
   /** Logs why the function has stopped within its history. That waits until no other worker has taken the run. */
   #logMisfit: (() => void) | undefined
   #tasks = 0
@@ -70,7 +73,7 @@ export class WorkflowRun {
     journal.reportsParked = definition.reportParked === true
     lifecycle.replay(definition.defaults?.keepMs)
     if (definition.hasOutput === true) lifecycle.note({ hasOutput: true })
-    this.#execution = new Execution(journal, definition)
+    this.#execution = new Execution(journal, definition, (record) => this.#courseOf(record))
     this.#context = new RunContext(this.#execution)
   }
 
@@ -96,6 +99,7 @@ export class WorkflowRun {
   async drive(onMisfit?: () => Promise<void>): Promise<void> {
     const [execution, context] = [this.#execution, this.#context]
     const { journal, record, scheduler } = execution
+    if (this.#parkIfCrashing()) return await journal.rest(execution.deadlineMs)
     const endTask = scheduler.begin(journal.job.signal)
     try {
       await this.#follow()
@@ -125,6 +129,17 @@ export class WorkflowRun {
       endTask()
       if (execution.attempts.size > 0) await this.#outwaitAttempts()
     }
+  }
+
+  /** Code outside the steps stores no start, so only the deliveries of the job show that it kills its process. */
+  #parkIfCrashing(): boolean {
+    const crashes = this.journal.job.attempt - 1
+    if (!this.definition.isChecked || crashes <= Math.max(maxTaskCrashes, this.definition.parkAfter))
+      return false
+    const reason = crashReason('this workflow', crashes)
+    this.journal.lifecycle.park(reason)
+    this.#execution.log('error', 'a workflow is parked; fix the cause, then retry or cancel it', reason)
+    return true
   }
 
   /** Ask after the replay. */
@@ -187,6 +202,16 @@ export class WorkflowRun {
     return problem ?? (lost && `the rollback needs the compensate function of step "${lost}"`)
   }
 
+  /** What the function does with this history: the calls that it makes, and how it ends. */
+  async #courseOf(record: RunRecord): Promise<string> {
+    const { parts, path, job } = this.journal
+    const trial = new WorkflowRun(new Journal(parts, unstoredRun(path, record)), this.definition)
+    await trial.#dryRun(job.signal)
+    const { error, shared, bug } = record
+    const calls = trial.#execution.replay.reached
+    return JSON.stringify([calls, trial.#result, trial.#context.nextInput, error, shared, bug?.text])
+  }
+
   /** The name of a step that a rollback has yet to undo, and for which the code has no compensation. */
   get #lostCompensation(): string | undefined {
     const { record, compensations, definition } = this.#execution
@@ -240,10 +265,13 @@ export class WorkflowRun {
     return lifecycle.phase === 'running' && definition.isChecked && !hasYielded && !this.#isOver
   }
 
-  get #throwSite(): ThrowSite {
-    const { record, replay, calls } = this.#execution
-    if (replay.isFirst && this.#tasks === 1) return 'first-task'
-    return !calls.hasAdvanced && replay.isBehind && record.state === 'running' ? 'replaying' : 'resumed'
+  #siteOf(error: unknown): ThrowSite {
+    const { record, replay, calls, pass } = this.#execution
+    const isRunning = record.state === 'running'
+    return {
+      isReplaying: isRunning && !calls.hasAdvanced && replay.isBehind,
+      followsVerdict: !isRunning || calls.hasNewFailure || isStepFailure(error) || pass.isVerdict(error),
+    }
   }
 
   async #follow(): Promise<void> {
@@ -251,9 +279,11 @@ export class WorkflowRun {
     execution.goesOn()
     if (++this.#tasks > 1) execution.signals.refresh()
     else {
+      const { schema } = this.definition
+      const given = schema && execution.record.isInputRaw && (await this.#judgeRawInput(schema))
       await execution.turns.next()
       execution.turns.enter()
-      void this.#callBody()
+      void this.#callBody(given)
     }
     await execution.scheduler.follow(() => this.#isOver)
     // Node.js reports the rejections of the last turn only after the function has returned.
@@ -261,10 +291,10 @@ export class WorkflowRun {
     this.#context.publish()
   }
 
-  async #callBody(): Promise<void> {
+  async #callBody(given: StoredInput | undefined): Promise<void> {
     const { definition, scheduler, dialect } = this.#execution
     try {
-      const called = definition.body(this.#context, this.#input())
+      const called = definition.body(this.#context, this.#input(given))
       const result = await awaitWorkflowFunction(called)
       this.#result = jsonText('result', result, payloadBytesMax, dialect)
       this.#throwUnawaited()
@@ -276,10 +306,19 @@ export class WorkflowRun {
     await this.#leaveLosers()
   }
 
-  #input(): unknown {
+  /** Once it is known how the schema treats the input, the run is like one whose starter had that schema. */
+  async #judgeRawInput(schema: StandardSchema): Promise<StoredInput> {
+    const { record, lifecycle } = this.#execution
+    const { marks, ...judged } = await rawInput(schema, record.input)
+    if (marks !== undefined) lifecycle.note(marks)
+    return judged
+  }
+
+  #input(given: StoredInput | undefined): unknown {
     const { definition, record, lifecycle } = this.#execution
-    if (definition.schema === undefined || record.isInputUnchecked === true) return valueIn(record.input)
-    const { value, refusal } = storedInput(definition.schema, record.input)
+    if (definition.schema === undefined || (!given && record.isInputUnchecked === true))
+      return valueIn(record.input)
+    const { value, refusal } = given ?? storedInput(definition.schema, record.input)
     if (record.quirks?.toleratesRefusedInput === true) {
       // Its starter has not noted whether the schema converts values, and the run may continue as new.
       if (refusal !== undefined) lifecycle.note({ isInputUnchecked: true })
@@ -312,7 +351,7 @@ export class WorkflowRun {
 
   #throw(error: unknown): void {
     const { record } = this.#execution
-    if (error instanceof RefusedInput || isBug(error, this.#throwSite)) this.#suspend(error)
+    if (error instanceof RefusedInput || isBug(error, this.#siteOf(error))) this.#suspend(error)
     else if (record.state === 'running') this.#fail(error)
   }
 
@@ -326,13 +365,12 @@ export class WorkflowRun {
   #fail(error: unknown): void {
     const { error: text, stack } = this.#execution.failureOf(error)
     const isOfStep = isAlthingError(error) && error.details?.['step'] !== undefined
-    if (!isOfStep && wishOf(error).reason !== 'rejected') this.ownError = text
-    if (this.ownError !== undefined) this.#execution.log('error', 'a workflow function threw an error', error)
-    if (isOfStep) this.#logUncaught(String(error.details?.['step']))
-    if (isOfStep && this.journal.lifecycle.retryUncaught(String(error.details?.['step']))) {
-      this.#execution.hasYielded = true
-      return
-    }
+    if (!isOfStep && wishOf(error).reason !== 'rejected')
+      this.#execution.log('error', 'a workflow function threw an error', error)
+    const isRetried = isOfStep && this.journal.lifecycle.retryUncaught(String(error.details?.['step']))
+    if (isOfStep && (!isRetried || this.journal.record.isFinal === true))
+      this.#logUncaught(String(error.details?.['step']))
+    if (isRetried) return void (this.#execution.hasYielded = true)
     const cause = storedError(isOfStep ? (error.cause ?? error) : error)
     this.journal.lifecycle.failFunction(
       { error: text, stack: isOfStep ? undefined : stack, cause },
@@ -362,8 +400,10 @@ export class WorkflowRun {
     const wait = isMismatch ? undefined : this.#lastMessage?.step
     const signalWait = updateIdIn(wait?.result) === undefined ? wait?.name : undefined
     const hint = signalWait && `. If the signal "${signalWait}" was malformed, skip drops it`
-    const text = thrown + (hint ?? '')
     const isOfInput = error instanceof RefusedInput || undefined
+    const mayBeMeant = !isMismatch && !isOfInput && !isMistake(error) && !replay.isBehind
+    const text =
+      thrown + (mayBeMeant ? '. To roll the run back instead, throw reject(error)' : '') + (hint ?? '')
     const isPastWait = replay.pastWaits.has(error) || undefined
     lifecycle.suspend(
       text,

@@ -261,7 +261,7 @@ test.each([
 ] as const)('under %s, a run whose unawaited helper has thrown is %s', (setting, state) =>
   testWorkflow(async ({ althing, sleep }) => {
     const flow = althing.workflows.open('flow', async (workflow) => {
-      void workflow.step('mail', () => {}).then(() => Promise.reject(new Error('no address')))
+      void workflow.step('mail', () => {}).then(() => Promise.reject(reject('no address')))
       await workflow.waitFor('go')
     })
     await flow.start(null, { id: 'a' })

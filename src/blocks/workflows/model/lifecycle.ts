@@ -45,6 +45,8 @@ export type Verdict = 'retrying' | 'in-doubt' | 'declined' | 'failed' | 'exhaust
 /** Fields on which no transition depends. */
 type Notes =
   | 'isInputUnchecked'
+  | 'isInputRaw'
+  | 'droppedSignal'
   | 'hasOutput'
   | 'isSharedByStep'
   | 'patches'
@@ -238,15 +240,15 @@ export class Lifecycle {
     if (this.phase !== 'running' || !failed.some(({ name }) => name === culprit)) return false
     for (const step of failed) {
       this.#forgetOutcome(step)
-      this.#change(step, { dueMs: step.retryAtMs, isOverdue: true })
+      this.#change(step, { dueMs: step.retryAtMs, isOverdue: this.#record.isFinal || step.isOverdue })
     }
     return true
   }
 
-  /** Past the point of no return: the failed steps after which no step has begun, from the culprit's outcome on. */
+  /** The failed steps after which no step has begun, from the culprit's outcome on. */
   #lastFailures(culprit = ''): StepRecord[] {
-    const { steps, isFinal } = this.#record
-    if (isFinal !== true || !isWorkflow(this.#record)) return []
+    const { steps } = this.#record
+    if (!isWorkflow(this.#record)) return []
     const first = this.#history.get(culprit)?.order ?? 0
     return steps.filter(
       ({ kind, state, isLost, order = Infinity, failedAt = Infinity }) =>
@@ -338,11 +340,11 @@ export class Lifecycle {
   /** `parkAfter` replaces the policy's attempts for work that must succeed. */
   failAttempt(step: StepRecord, work: Attempts, failure: AttemptFailure, policy: Policy): Verdict {
     const record = this.#record
-    const { error, stack, cause, isLimit = false, lateCommit } = failure
+    const { error, stack, isLimit = false, lateCommit } = failure
     const isRejected = failure.wish.reason === 'rejected' && lateCommit !== 'unknown'
     // An earlier attempt may have got through; a first one that says no has not.
-    const isClean =
-      isRejected && !failure.isInferred && !isLimit && step.attempts === 1 && step.isBranch !== true
+    const saysNo = (isRejected || failure.wish.isDoubtful === true) && !failure.isInferred
+    const isClean = saysNo && !isLimit && step.attempts === 1 && step.isBranch !== true
     const hasLimit = policy.isOpenEnded !== true && step.retryAtMs === undefined && !failure.wish.needsRepair
     const isVerdict = (isRejected || hasLimit) && this.#mayCatch(step)
     const mustSucceed =
@@ -368,26 +370,43 @@ export class Lifecycle {
     if (work === step) step.tries = [...(step.tries ?? []).slice(0, -1), tried]
     work.failures += 1
     work.uncounted = work.failures - attempts || undefined
-    if (delayMs !== undefined) {
-      work.dueMs = this.#nowMs + delayMs
-      return outlasts && attempts >= policy.attempts ? markOverdue(work) : 'retrying'
+    if (delayMs === undefined) {
+      // An expired API key fails every run, and must not undo them.
+      const awaitsFix = failure.wish.needsRepair === true && record.state === 'running'
+      const mayPass = (mustSucceed || policy.attempts > 1) && !isRejected && !isLimit
+      if (mustSucceed || awaitsFix) return this.#exhaust(step, work, failure, mayPass && policy.retriesParked)
+      if (!isRejected && !failure.wish.isDoubtful) record.hasExhaustedStep = true
+      this.#giveUp(
+        step,
+        failure,
+        isClean,
+        isRejected ? undefined : this.#retryAtMs(policy, counted, failure.wish),
+      )
+      return isRejected || isClean ? 'declined' : 'failed'
     }
-    // An expired API key fails every run, and must not undo them.
-    const awaitsFix = failure.wish.needsRepair === true && record.state === 'running'
-    if (mustSucceed || awaitsFix) {
-      const mayRepeat = mustSucceed || policy.attempts > 1
-      const mayPass = policy.retriesParked === true && mayRepeat && !isRejected && !isLimit
-      if (mayPass && isWorkflow(record)) return this.#retrySlowly(work, failure.wish)
-      if (work !== step || record.state === 'running') this.park(error, step)
-      return 'exhausted'
-    }
-    if (isClean || lateCommit === 'impossible') step.isUncertain = false
+    // The function may expect a refusal that is in doubt. If it does not catch that, the step goes on.
+    if (failure.wish.isDoubtful && work === step && lateCommit === undefined && this.#mayCatch(step))
+      this.#giveUp(step, failure, isClean, this.#nowMs + delayMs)
+    else work.dueMs = this.#nowMs + delayMs
+    if (outlasts && attempts >= policy.attempts) return markOverdue(work)
+    return isClean && step.state === 'failed' ? 'declined' : 'retrying'
+  }
+
+  /** Work that must succeed has used up its attempts. */
+  #exhaust(step: StepRecord, work: Attempts, { error, wish }: AttemptFailure, mayPass = false): Verdict {
+    const record = this.#record
+    if (mayPass && isWorkflow(record)) return this.#retrySlowly(work, wish)
+    if (work !== step || record.state === 'running') this.park(error, step)
+    return 'exhausted'
+  }
+
+  /** Fails the step. `isClean`: it has had no effect. */
+  #giveUp(step: StepRecord, failure: AttemptFailure, isClean: boolean, retryAtMs: number | undefined): void {
+    if (isClean || failure.lateCommit === 'impossible') step.isUncertain = false
     if (isClean) step.undo = undefined
-    if (!isRejected) record.hasExhaustedStep = true
-    step.isDeclined = (isRejected && !failure.isInferred) || undefined
-    step.retryAtMs = isRejected ? undefined : this.#retryAtMs(policy, counted, failure.wish)
-    this.fail(step, { cause })
-    return isRejected ? 'declined' : 'failed'
+    step.isDeclined = (failure.wish.reason === 'rejected' && !failure.isInferred) || undefined
+    step.retryAtMs = retryAtMs
+    this.fail(step, { cause: failure.cause })
   }
 
   /** Past the point of no return: when work that must succeed would be tried next. */
@@ -514,11 +533,13 @@ export class Lifecycle {
     const record = this.#record
     const work = step && dueWork(record, step)
     const wait = this.#history.get(record.bug?.signalWait ?? '')
-    if (step === undefined && wait !== undefined && this.mayWaitAgain(wait)) {
+    if (step === undefined && record.bug?.refusedSignal !== undefined)
+      Object.assign(record, { droppedSignal: record.bug.refusedSignal, bug: undefined })
+    else if (step === undefined && wait !== undefined && this.mayWaitAgain(wait)) {
       this.waitAgain(wait)
       record.bug = undefined
     } else if (step === undefined && record.bug?.isOfInput === true)
-      Object.assign(record, { isInputUnchecked: true, bug: undefined })
+      Object.assign(record, { isInputUnchecked: true, isInputRaw: undefined, bug: undefined })
     else if (step === undefined) {
       if (record.bug?.isMismatch !== true || record.state !== 'running') return false
       Object.assign(record, { checkedFrom: record.steps.length, bug: undefined })

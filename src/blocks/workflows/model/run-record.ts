@@ -1,3 +1,4 @@
+import { digestOf } from '../../../core/block/digest.ts'
 import { keySegment, nameOfSegment } from '../../../core/block/names.ts'
 import type { Outcome, Ownership } from '../../../core/block/owned-work.ts'
 import type { StepEffect } from '../../../core/block/step-origin.ts'
@@ -22,7 +23,8 @@ export interface UnresolvedEffect {
    * - `no-compensation`: the workflow was rolled back, and this step has no `compensate`.
    * - `failed`: the step failed, and the workflow caught the error and completed.
    * - `lost-race`: it lost a `race`, and the workflow completed.
-   * - `unfinished`: it may still have been running when it was compensated, or when the workflow completed.
+   * - `unfinished`: it may still have been running when it was compensated, or when the workflow completed. Or its
+   *   outcome is unknown, and its compensation got a 404.
    * - `terminated`: the workflow was terminated, which compensates nothing.
    * - `unread-signal`: a signal with this name was accepted, but the workflow ended without reading it.
    */
@@ -132,8 +134,8 @@ export interface StepRecord extends Attempts {
   /** For a failed step: the number of steps that had begun when the function got the failure. */
   failedAt?: number | undefined
   /**
-   * Past the point of no return, it has reached its own limit. Unless the function catches that, the step is
-   * reopened for this wall time, and must then succeed.
+   * Unless the function catches its failure, the step is reopened for this wall time. Its refusal may be a proxy's.
+   * Or it has reached its own limit past the point of no return, and must then succeed.
    */
   retryAtMs?: number | undefined
   /** Its latest attempts, once one of them has failed. */
@@ -155,7 +157,7 @@ export interface StepRecord extends Attempts {
    * function.
    */
   hasCompensation?: boolean
-  /** True if the workflow stopped waiting for an attempt of this step, which may therefore still be running. */
+  /** True if its compensation proves nothing: an attempt may still be running, or both have had no clear answer. */
   isAbandoned?: boolean
   /** True if Althing added this step, such as for the reply to an update. It runs no application code. */
   isInternal?: boolean
@@ -290,6 +292,10 @@ export interface RunRecord extends Ownership {
   patches?: readonly (readonly [name: string, steps: number, falseCalls?: number])[]
   /** The schema cannot judge the stored input, which it has converted. Or an operator has accepted that input. */
   isInputUnchecked?: true | undefined
+  /** Its starter had no schema, so the worker applies its own. */
+  isInputRaw?: true | undefined
+  /** The id of a signal that the schema has refused, and that an operator has skipped. */
+  droppedSignal?: string | undefined
   /** A short hash for each callback of an agent framework that has run, and that a replay must skip. */
   reported?: string | undefined
   /** The W3C `traceparent` of an agent framework's spans. */
@@ -298,8 +304,11 @@ export interface RunRecord extends Ownership {
   shared?: string
   /** True if a step may have set that value, so a replay must not replace it with an older one. */
   isSharedByStep?: boolean
-  /** The seed of the saga's random values. Set after a restart. */
-  readonly seed?: string
+  /**
+   * The seed of the saga's random values: its first nonce, a dash and a secret, since keys reveal the nonce. A stored
+   * run may lack the secret, and then has a seed only after a restart.
+   */
+  readonly seed?: string | undefined
   /** What its steps' idempotency keys derive from, if that is not its `nonce`. */
   readonly keyNonce?: string | undefined
   /** The run's number and start time. Present only after an earlier run of its id or a delay, or on a schedule. */
@@ -355,6 +364,8 @@ export interface RunRecord extends Ownership {
     readonly isOfInput?: true | undefined
     /** The wait whose signal the function had just got. A skip drops that signal. */
     readonly signalWait?: string | undefined
+    /** With `signalWait`: the id of a signal that the schema refuses. It is still in the inbox. */
+    readonly refusedSignal?: string | undefined
     /** The error refused a wait whose time had passed. See `Replay.wasPassedOver`. */
     readonly isPastWait?: true | undefined
   }
@@ -417,6 +428,16 @@ export const queuedJob = 'queued'
 /** It names the run, and stays when the compensations get their own. */
 export function stepNonceOf({ stepNonce, nonce }: RunRecord): string {
   return stepNonce ?? nonce
+}
+
+/** Whether it has another nonce than at its start, as after a resume or restart. */
+export function wasRerun(record: RunRecord): boolean {
+  return record.seed?.startsWith(stepNonceOf(record)) === false
+}
+
+/** For a run that must get the same keys and random values again after a restore. `source` is the same then. */
+export function derivedIdentity(nonce: string, source: string): Pick<RunRecord, 'nonce' | 'seed'> {
+  return { nonce, seed: `${nonce}-${digestOf(['seed', source, nonce]).slice(0, nonce.length)}` }
 }
 
 /** Actors know these keys by their shape, and remember them for a day. */

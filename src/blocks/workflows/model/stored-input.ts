@@ -1,8 +1,12 @@
 // A run's input is what its schema returned, perhaps years ago. A schema describes only what it takes, so one that
 // converts values may refuse its own result. The starter notes that, and such a run is never judged.
+// A starter without the schema stores the input raw, and the worker applies the schema.
 import { errorText } from '../../../core/base/error-text.ts'
 import { acceptedData } from '../../../core/messages/types/checked-data.ts'
+import { checkReceived, isInput } from '../../../core/schemas/received-data.ts'
 import type { StandardSchema } from '../../../core/schemas/standard-schema.ts'
+import { inputText } from './json-text.ts'
+import type { RunRecord } from './run-record.ts'
 import { valueIn } from './values.ts'
 
 export interface StoredInput {
@@ -28,6 +32,26 @@ export function storedInput(schema: StandardSchema, text: string): StoredInput {
     return { value, isUnjudged: true }
   } catch (error) {
     return { value, refusal: errorText(error) }
+  }
+}
+
+/** `marks` are for the run's record. An input that the schema converts stays raw, and each replay converts it. */
+export async function rawInput(
+  schema: StandardSchema,
+  text: string,
+): Promise<StoredInput & { readonly marks?: Pick<RunRecord, 'isInputRaw' | 'isInputUnchecked'> }> {
+  try {
+    const value = acceptedData(await checkReceived(schema, valueIn(text), true), 'input')
+    if (isInput(valueIn(text), value)) return { value, marks: { isInputRaw: undefined } }
+    const parsed = inputText('input', value, Infinity)
+    // A schema that only adds or drops fields leaves the stored ones, as in every other run.
+    const filled = withDefaults(valueIn(text), value)
+    if (isInput(filled, withDefaults(valueIn(parsed), filled))) return { value: filled }
+    // The run may pass the converted value to `continueAsNew`.
+    const { refusal } = storedInput(schema, parsed)
+    return { value, marks: { isInputUnchecked: refusal === undefined ? undefined : true } }
+  } catch (error) {
+    return { value: undefined, refusal: errorText(error) }
   }
 }
 

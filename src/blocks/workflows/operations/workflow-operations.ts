@@ -137,6 +137,7 @@ const history = z
       isFinal: z.boolean(),
       guards: z.record(z.string(), whole).optional(),
       isInputUnchecked: z.boolean().optional(),
+      isInputRaw: z.boolean().optional(),
       quirks: z.record(z.string(), z.unknown()).optional(),
       dated: z.record(z.string(), z.string()).optional(),
       draws: z.record(z.string(), z.any()).optional(),

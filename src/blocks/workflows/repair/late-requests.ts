@@ -38,10 +38,10 @@ export async function repeatRefusedSignals(
   choices: ResumeChoices | undefined,
 ): Promise<void> {
   const untilMs = world.clock.wallMs() + run.record.keepMs
-  for (const { id, signal, value, isRepeated } of await refusedSignals(runs, run, choices))
+  for (const { id, signal, value, isInput, isRepeated } of await refusedSignals(runs, run, choices))
     if (isRepeated === true)
       await commitAt(runs, run, [
-        { do: 'send', path: run.path, id: `signal-${id}`, signal: { signal, value } },
+        { do: 'send', path: run.path, id: `signal-${id}`, signal: { signal, value, isInput } },
         { do: 'receipt', id, untilMs },
       ])
 }

@@ -33,6 +33,7 @@ export function rerunOf({ world }: RunParts, record: RunRecord): RunRecord {
     ...successorOf(world, record),
     ...((hasEnded(record) || record.job === queuedJob) && newTurn(world, record.turn?.key)),
     quirks: record.quirks,
+    isInputRaw: record.isInputRaw,
     seed: record.seed ?? stepNonceOf(record),
     timeoutMs,
     deadlineMs: timeoutMs && world.clock.wallMs() + timeoutMs,

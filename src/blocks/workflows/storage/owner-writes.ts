@@ -5,7 +5,7 @@ import { markWrites, noticeWrites, shortcutWrites, type Work } from '../../queue
 import { encodeRecord } from '../../queues/job-record.ts'
 import { QueueKeys } from '../../queues/queue-keys.ts'
 import { parkedReason } from '../model/lifecycle.ts'
-import { placeOf, queueOf, runOutcome, type RunRecord } from '../model/run-record.ts'
+import { placeOf, queueOf, runOutcome, type RunRecord, wasRerun } from '../model/run-record.ts'
 import type { Write } from './keyed-jobs.ts'
 import { jobKeyOf, type RunJobs } from './run-jobs.ts'
 import type { EndRun } from './run-store.ts'
@@ -28,8 +28,7 @@ export function ownerNotice(
 ): Write {
   if (ended.owner === undefined) return { compare: [], then: [] }
   const [work, outcome] = [workOf(run.path, ended), runOutcome(ended, end.result)]
-  // A resume or restart leaves a `seed`, which `continueAsNew` drops.
-  const isFirst = mayShortcut === true && (ended.seed ?? ended.run) === undefined
+  const isFirst = mayShortcut === true && ended.run === undefined && !wasRerun(ended)
   const direct = isFirst ? shortcutWrites(world, jobs.shortcuts, work, outcome) : undefined
   return direct ?? { compare: [], then: noticeWrites(world, work, outcome) }
 }

@@ -1,4 +1,5 @@
 // A job only says "look at this run". The queue gives out one job of a run at a time, and again if its process dies.
+import type { CoStatement } from '../../queues/stored-statements.ts'
 import type { LentSlots } from '../../../core/admission/work-wait.ts'
 import type { ProcessRecord } from '../../../core/base/version.ts'
 import { digestOf } from '../../../core/block/digest.ts'
@@ -32,6 +33,8 @@ export interface RunJob {
   readonly attempt: number
   readonly fence: Fence
   readonly signal: AbortSignal
+  /** Reads the clock, since a process that was frozen may go on before `signal` fires. */
+  isHeld?: () => boolean
   /**
    * Set if running the workflow failed before anything was stored. The job's next delivery must then have a
    * higher `attempt`, so that the failure is counted.
@@ -163,7 +166,13 @@ export interface RunJobs {
   /** Interrupts an active job, which is redelivered shortly afterwards. */
   interrupt(queue: string, id: string): Promise<unknown>
   /** Starts a worker, or changes the queue's worker. A job is redelivered if its handler rejects. */
-  work(queue: string, concurrency: number, handle: Handler<RunJob>, store: DataHandler): void
+  work(
+    queue: string,
+    concurrency: number,
+    handle: Handler<RunJob>,
+    store: DataHandler,
+    options?: CoStatement,
+  ): void
   /** This many of the queue's tasks wait for a budget, and do not count towards its `concurrency`. */
   lend?(queue: string, count: number): void
   /** Whether jobs may be waiting for this process's worker. */

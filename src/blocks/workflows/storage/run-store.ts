@@ -34,6 +34,8 @@ export interface StoredSignal {
   readonly signal?: string
   /** JSON text. */
   readonly value?: string
+  /** No schema has changed the value, so the worker applies its own. */
+  readonly isInput?: true | undefined
   /** The child did not complete. */
   readonly error?: string
   readonly cause?: StoredError | undefined
@@ -53,6 +55,7 @@ export interface LateSignal {
   readonly id: string
   readonly signal: string
   readonly value: string
+  readonly isInput?: true | undefined
 }
 
 export interface UpdateReply {

@@ -20,6 +20,7 @@ import {
 } from '../../../../core/contracts/store.ts'
 import { storedNames } from '../../../../core/messages/stored-names.ts'
 import { Uuids } from '../../../ids/uuids.ts'
+import { ActiveDelivery } from '../../../queues/delivery.ts'
 import type { OpenNotices } from '../../../queues/endings.ts'
 import { inboxWrites } from '../../../queues/inbox.ts'
 import { type Addition, additionOf } from '../../../queues/job-addition.ts'
@@ -30,6 +31,7 @@ import { assertFits, dataTextIn, jobBody } from '../../../queues/job-record.ts'
 import type { Queue } from '../../../queues/queue.ts'
 import type { QueueLink } from '../../../queues/queue-link.ts'
 import { QueueService, type QueueServiceOptions, type QueueWorks } from '../../../queues/queue-service.ts'
+import { type CoStatement, coStatement } from '../../../queues/stored-statements.ts'
 import type { JobWorker } from '../../../queues/worker.ts'
 import { QueueKeys, queuesPrefix } from '../../../queues/queue-keys.ts'
 import type { KeyedJobs, Write } from '../../storage/keyed-jobs.ts'
@@ -177,6 +179,8 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
   takeTurns(parts: TurnParts, queue: string, limits: TurnLimits | undefined): void {
     void this.#turns.get(queue)?.close()
     if (limits === undefined) return void this.#turns.delete(queue)
+    // A run goes on after a crash, so no other may get its turn.
+    this.#link(turnQueueOf(queue)).resumesFirst = true
     this.#turns.set(queue, new KeyTurns(parts, this.#queues, queue, limits))
   }
 
@@ -245,7 +249,13 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
     return this.#link(queue).batcher.change({ id, ifState: ['active'], state: 'delayed', delayMs: againMs })
   }
 
-  work(queue: string, concurrency: number, handle: Handler<RunJob>, store: DataHandler): void {
+  work(
+    queue: string,
+    concurrency: number,
+    handle: Handler<RunJob>,
+    store: DataHandler,
+    stated?: CoStatement,
+  ): void {
     this.#handlers.set(queue, handle)
     const { reserved = 0 } = (this.#workers.has(queue) && this.#limits.get(queue)) || {}
     this.#limits.set(queue, { concurrency, reserved, lent: 0 })
@@ -261,6 +271,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
         typeof data === 'string' && (data !== given.data || attempt !== given.attempt)
           ? { id, data, attempt, fence: given.fence, signal: given.signal }
           : given
+      job.isHeld = () => ActiveDelivery.isHeld(given as ActiveDelivery<string>)
       if (typeof data === 'string') this.#running.add(job)
       return (typeof data === 'string' ? (this.#handlers.get(queue) ?? handle)(job) : store(data, id))
         .finally(() => this.#running.delete(job))
@@ -272,7 +283,8 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
           throw retryAfter(againMs, errorText(error), { counts: job.mustCount === true })
         })
     }
-    this.#workers.set(queue, this.queue(queue, runQueue).process(handler, { concurrency }))
+    const options = { concurrency, [coStatement]: stated }
+    this.#workers.set(queue, this.queue(queue, runQueue).process(handler, options))
   }
 
   mayPassOn(queue: string, job: RunJob): Promise<boolean> {

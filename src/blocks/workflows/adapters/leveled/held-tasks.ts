@@ -151,7 +151,8 @@ export class HeldTasks implements OwnTasks {
     const run = async (token: unknown): Promise<void> => {
       if (typeof token !== 'number') return
       const fence = heldFence(wake.path, lease.id, token)
-      const job = { id: wake.id, data: wake.path, attempt: 1, fence, signal: task.lost.signal }
+      const isHeld = (): boolean => lease.isValid
+      const job = { id: wake.id, data: wake.path, attempt: 1, fence, signal: task.lost.signal, isHeld }
       await this.#run(worker, task, job, { ...wake, owner: lease.id, traceparent })
     }
     // After a start whose outcome is unknown, the upkeep finds the run.

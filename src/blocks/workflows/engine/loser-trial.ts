@@ -1,0 +1,29 @@
+// A wait that has lost a race may still have a callback. That may set a flag, or only shape a value that nobody reads.
+// Replays tell the two apart (docs/decisions/0177-losers-of-promise-race.md).
+import type { RunRecord, StepRecord } from '../model/run-record.ts'
+
+/** Replays a history without starting anything. Equal results mean that the function has taken the same course. */
+export type CourseOf = (record: RunRecord) => Promise<string>
+
+/** Whether the function takes another course if this wait gets the signal: at once, or after its sleeps. */
+export async function isNoticed(
+  courseOf: CourseOf,
+  record: RunRecord,
+  wait: StepRecord,
+  value: string | undefined,
+): Promise<boolean> {
+  const sleeps = record.steps
+    .filter(({ kind, state }) => kind === 'sleep' && state === 'open')
+    .sort((a, b) => (a.dueMs ?? 0) - (b.dueMs ?? 0))
+  if (sleeps.length === 0) return true
+  const after = (ended: readonly StepRecord[]): Promise<string> => {
+    const firstOrder = record.steps.reduce((next, { order = -1 }) => Math.max(next, order + 1), 0)
+    const steps = record.steps.map((step): StepRecord => {
+      const [at, result] = [ended.indexOf(step), step === wait ? value : undefined]
+      return at === -1 ? step : { ...step, state: 'done', order: firstOrder + at, result }
+    })
+    return courseOf(structuredClone({ ...record, steps }))
+  }
+  for (const later of [[], sleeps]) if ((await after([wait, ...later])) !== (await after(later))) return true
+  return false
+}

@@ -1,0 +1,139 @@
+// The workers of one workflow state their options in their records. What one of them sets holds for all.
+import type { BackoffRange } from '../../../core/base/backoff.ts'
+import {
+  conflictAfterMs,
+  conflictFinding,
+  mergeStated,
+  type OptionConflict,
+  type SaferValues,
+  type Statement,
+} from '../../../core/block/stated-options.ts'
+import { commandLine, reportStuck } from '../../../core/block/stuck-work.ts'
+import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { wholeNumber } from '../../../core/contracts/whole-number.ts'
+import type { RunParts } from '../commits/run-parts.ts'
+import type { UncountedState } from './turns.ts'
+import { workflowDefaults, type WorkflowOptions } from './workflow-options.ts'
+import type { WorkflowDefinition } from './workflow-run.ts'
+
+/** Durations are in milliseconds. The queue of turns merges the limits of `perKey`. */
+export interface StatedOptions {
+  readonly attempts?: number | undefined
+  readonly backoff?: BackoffRange | undefined
+  readonly stepTimeout?: number | undefined
+  readonly childTimeout?: number | undefined
+  readonly keepFor?: number | undefined
+  readonly parkAfter?: number | undefined
+  readonly abortOnCancel?: boolean | undefined
+  readonly reportParked?: boolean | undefined
+  readonly perKey?: true | undefined
+  readonly 'perKey.exclude'?: readonly UncountedState[] | undefined
+}
+
+/** The side that neither repeats, stops nor forgets work. */
+const safer: SaferValues<StatedOptions> = {
+  attempts: Math.min,
+  stepTimeout: Math.max,
+  childTimeout: Math.max,
+  keepFor: Math.max,
+  abortOnCancel: (a, b) => a && b,
+  reportParked: (a, b) => a || b,
+  'perKey.exclude': (a, b) => a.filter((state) => b.includes(state)),
+}
+
+/** Throws `invalid-argument`. */
+export function statedIn(options: WorkflowOptions): StatedOptions {
+  const { parkAfter, abortOnCancel, reportParked, perKey } = options
+  for (const [field, value] of Object.entries({ abortOnCancel, reportParked }))
+    if (value !== undefined && typeof value !== 'boolean')
+      throw invalidArgument(field, value, 'true or false')
+  if (parkAfter !== undefined) wholeNumber('parkAfter', parkAfter, 1, Number.MAX_SAFE_INTEGER)
+  const { attempts, backoff, stepTimeoutMs, childTimeoutMs, keepMs } = workflowDefaults(options)
+  return {
+    ...{ attempts, backoff, stepTimeout: stepTimeoutMs, childTimeout: childTimeoutMs, keepFor: keepMs },
+    ...{ parkAfter, abortOnCancel, reportParked },
+    perKey: perKey && true,
+    'perKey.exclude': perKey?.exclude?.toSorted(),
+  }
+}
+
+type OpenDefinition = { -readonly [Field in keyof WorkflowDefinition]: WorkflowDefinition[Field] }
+
+export const usualParkAfter = 25
+
+function applyOptions(definition: OpenDefinition, options: StatedOptions): void {
+  const { attempts, backoff, stepTimeout: stepTimeoutMs, childTimeout: childTimeoutMs, parkAfter } = options
+  definition.defaults = { attempts, backoff, stepTimeoutMs, childTimeoutMs, keepMs: options.keepFor }
+  definition.parkAfter = parkAfter ?? usualParkAfter
+  definition.retriesParked = parkAfter === undefined
+  definition.abortOnCancel = options.abortOnCancel
+  definition.reportParked = options.reportParked
+  definition.takesTurns = options.perKey === true
+  definition.uncounted = options['perKey.exclude']
+}
+
+/** Keeps this process's definition of one queue in line with the other workers. */
+export class SharedOptions {
+  readonly #parts: RunParts
+  readonly #name: string
+  #own: StatedOptions = {}
+  /** Marks this process's record, which may still have the options of a replaced definition. */
+  #id: string | undefined
+  #others: readonly Statement<StatedOptions>[] = []
+  #definition: WorkflowDefinition | undefined
+  #endConflict: (() => void) | undefined
+
+  constructor(parts: RunParts, name: string) {
+    this.#parts = parts
+    this.#name = name
+  }
+
+  define(definition: WorkflowDefinition, own: StatedOptions): void {
+    this.#definition = definition
+    this.#own = own
+    this.#apply()
+  }
+
+  own(): object | undefined {
+    if (Object.values(this.#own).every((value) => value === undefined)) return undefined
+    return { id: (this.#id ??= this.#parts.jobs.newId()), stated: this.#own }
+  }
+
+  see(records: readonly { readonly program: string; readonly options: object }[]): void {
+    this.#others = records.flatMap(({ program, options }) => {
+      const { id, stated } = options as { readonly id: string; readonly stated: StatedOptions }
+      return id === this.#id ? [] : { program, options: stated }
+    })
+    this.#apply()
+  }
+
+  close(): void {
+    this.#definition = undefined
+    this.#report([])
+  }
+
+  #apply(): void {
+    if (this.#definition === undefined) return
+    const own = { program: 'this process', options: this.#own }
+    const { options, conflicts } = mergeStated([...this.#others, own], safer)
+    applyOptions(this.#definition, options)
+    this.#report(conflicts)
+  }
+
+  #report(conflicts: readonly OptionConflict[]): void {
+    const { reporter, world } = this.#parts
+    if (conflicts.length === 0) {
+      this.#endConflict?.()
+      this.#endConflict = undefined
+    }
+    if (conflicts.length === 0 || reporter === undefined || this.#endConflict !== undefined) return
+    const over = new AbortController()
+    const finding = conflictFinding(
+      `the workflow '${this.#name}'`,
+      conflicts,
+      commandLine('workflows definitions'),
+    )
+    const timer = world.timers.after(conflictAfterMs, () => reportStuck(reporter, finding, over.signal))
+    this.#endConflict = () => (timer.cancel(), over.abort())
+  }
+}

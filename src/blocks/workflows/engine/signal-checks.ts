@@ -1,0 +1,36 @@
+// A worker applies its own schema to a signal or update before a wait takes it. A replay never judges it again.
+import { acceptedData } from '../../../core/messages/types/checked-data.ts'
+import { checkReceived } from '../../../core/schemas/received-data.ts'
+import type { StandardSchema } from '../../../core/schemas/standard-schema.ts'
+import { updatePrefix } from '../commits/run-inbox.ts'
+import { inputText } from '../model/json-text.ts'
+import { valueIn } from '../model/values.ts'
+import type { StoredSignal } from '../storage/run-store.ts'
+import type { ReceivedUpdate } from './updates.ts'
+import type { WorkflowDefinition } from './workflow-run.ts'
+
+/** `value` is the JSON text for the wait. */
+export type CheckedSignal = { readonly value: string | undefined } | { readonly refusal: unknown }
+
+export function schemaOf(
+  { signals }: WorkflowDefinition,
+  { signal }: StoredSignal,
+): StandardSchema | undefined {
+  return signal === undefined ? undefined : signals?.get(signal.replace(updatePrefix, ''))
+}
+
+/** Never rejects. */
+export async function checkSignal(schema: StandardSchema, entry: StoredSignal): Promise<CheckedSignal> {
+  const stored = valueIn(entry.value)
+  const update = entry.signal?.startsWith(updatePrefix) === true ? (stored as ReceivedUpdate) : undefined
+  try {
+    const value = acceptedData(
+      await checkReceived(schema, update ? update.value : stored, entry.isInput),
+      'value',
+    )
+    if (entry.isInput !== true) return { value: entry.value }
+    return { value: inputText('value', update ? { id: update.id, value } : value) }
+  } catch (refusal) {
+    return { refusal }
+  }
+}
