@@ -24,7 +24,7 @@ export interface ToolStep extends Omit<ToolCall, 'input'> {
   readonly options?: WorkflowStepOptions | undefined
 }
 
-/** The model hears of a tool that is down within 30 s, even if each attempt waits 10 s for a connection. */
+/** For a tool that asks for retries without a number. The model then hears of its failure within 30 s. */
 const toolRetries = { attempts: 3, retryFor: '15s', backoff: { first: '1s', max: '4s' } }
 
 /** Names the steps of a call by its id, so parallel calls replay in any order. Some providers' ids are very long. */
@@ -54,8 +54,10 @@ export function toolStep(
       }
       return pass === undefined ? output : pass.storable(output)
     })
-  // Whoever sets `attempts` wants them all.
-  const limits = call.options?.attempts === undefined ? { ...toolRetries, ...call.options } : call.options
+  // The frameworks do not retry a tool, which may have had its effect before it threw.
+  const { attempts, backoff, retryFor } = call.options ?? {}
+  const isPaced = attempts === undefined && (backoff ?? retryFor) !== undefined
+  const limits = isPaced ? { ...toolRetries, ...call.options } : { ...call.options, attempts: attempts ?? 1 }
   return workflow.step(nameOf(call), run, withEffect('external', limits))
 }
 

@@ -64,9 +64,9 @@ export interface DurableOptions {
   readonly approvalTimeout?: Duration
   /** Each model call waits for its turn in this budget, with the run's key and priority. Default: none. */
   readonly budget?: Budget | undefined
-  /** Options for each model call. Default: the workflow's `attempts`, or else 10, and its `backoff`. */
+  /** Options for each model call. Default: the workflow's `attempts` and `backoff`. With `live`, and without those, 10 attempts. */
   readonly modelStep?: ModelStepOptions
-  /** Options for the steps of each tool, by its name. Default: 3 attempts within 15 seconds. */
+  /** Options for the steps of each tool, by its name. Default: one attempt without a time limit, as in the SDK. */
   readonly toolSteps?: Readonly<Record<string, WorkflowStepOptions>>
 }
 

@@ -72,6 +72,8 @@ export async function streamToPage(
     for await (const chunk of stream) page.take(chunk, messageId)
   } catch (error) {
     pass.noteFailure(error)
+    // The page waits, and has the SDK's own behaviour.
+    pass.verdicts.add((thrown) => thrown === error)
     throw failure ?? error
   }
   const { chunks } = page

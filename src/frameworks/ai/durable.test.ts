@@ -4,6 +4,8 @@ import { expect, expectTypeOf, test } from 'vitest'
 import { z } from 'zod'
 import { effort } from '../../../test/levels/level.ts'
 import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
+import { simulate, sleep as pause } from '../../core/block/test-bed.test-support.ts'
+import { TransactionService } from '../../blocks/transactions/transaction-service.ts'
 import { replayWorkflow } from '../../testing/workflows/index.ts'
 import { durable, type DurableOptions, inWorkflow, readAnswer, stepOf } from './index.ts'
 import { call, callingModel, finish, heardIn, messageOf, modelOf } from './turn-scene.test-support.ts'
@@ -199,7 +201,7 @@ test('a policy is asked once, although it would answer otherwise at a replay', (
     expect([await turns.result('1'), asked]).toEqual(['["paid"]', 1])
   }))
 
-test('the model hears of a tool that is down within 30 s, and of one that it has invented or misused', () =>
+test('the model hears of a tool that is down after one attempt, and of one that it has invented or misused', () =>
   scene(async ({ althing: { workflows }, live, now }) => {
     let tries = 0
     const tools = {
@@ -221,7 +223,7 @@ test('the model hears of a tool that is down within 30 s, and of one that it has
       .run(undefined)
     expect(now() - startMs).toBeLessThan(30_000)
     for (const words of [
-      'Error: refused 3',
+      'Error: refused 1',
       'status 503',
       'status 403',
       'Invalid input',
@@ -231,6 +233,56 @@ test('the model hears of a tool that is down within 30 s, and of one that it has
     expect(outline(await messageOf(live))).toEqual(
       [...'12345'].map((id) => `${id} output-error`).concat(heard),
     )
+  }))
+
+test('a tool may take as long as it needs', () =>
+  simulate(async (app) => {
+    const tools = { render: toolOf(() => pause(app.world, 330_000).then(() => 'rendered')) }
+    const turn = turnOf({ model: callingModel(call('1', 'render')), tools })
+    expect(await new TransactionService(app).open('turn', turn).run(undefined)).toBe('["rendered"]')
+  }))
+
+test('the replay after an approval repeats no callback', () =>
+  scene(async ({ althing: { workflows }, sleep }) => {
+    const [events, tokens] = [[] as string[], [] as string[]]
+    const model = modelOf((request) =>
+      roundOf(request) < 2
+        ? [call(`${roundOf(request)}`, roundOf(request) === 0 ? 'look' : 'pay'), finish('tool-calls')]
+        : [...text('done'), finish()],
+    )
+    const turns = workflows.open('turn', async (workflow) => {
+      const tools = { look: toolOf(() => 1), pay: toolOf(() => 2) }
+      const callbacks = {
+        onStepEnd: () => void events.push('step'),
+        onStart: () => void events.push('start'),
+      }
+      const settings = { model, tools, toolApproval: { pay: 'user-approval' as const }, ...callbacks }
+      const made = durable(workflow, settings, { onApproval: ({ token }) => tokens.push(token) })
+      return await streamText({ ...made, prompt: 'hi', stopWhen }).text
+    })
+    await turns.start(undefined, { id: '1' })
+    await sleep('1m')
+    await workflows.resolveToken(tokens[0] as string, true)
+    expect([await turns.result('1'), events]).toEqual(['done', ['start', 'step', 'step', 'step']])
+  }))
+
+test("a turn without a page outlasts its model's outage, and a reply that the SDK refuses ends it", () =>
+  scene(async ({ althing: { workflows }, sleep }) => {
+    let isDown = true
+    const model = modelOf(() => {
+      if (isDown) throw Object.assign(new Error('overloaded'), { status: 503 })
+      return [...text('no JSON'), finish()]
+    })
+    const turns = workflows.open('turn', async (workflow) => {
+      const output = Output.object({ schema: anything })
+      return (await generateText({ ...durable(workflow, { model }), prompt: 'hi', output })).output
+    })
+    await turns.start(undefined, { id: '1' })
+    await sleep('15m')
+    expect((await turns.status('1')).runState).toBe('parked')
+    isDown = false
+    await sleep('6m')
+    await expect(turns.result('1')).rejects.toThrow('was rolled back: No object generated')
   }))
 
 test('a tool can be a child workflow, yield its results, or come from an MCP server', () =>

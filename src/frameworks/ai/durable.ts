@@ -1,15 +1,22 @@
 // The SDK's loop runs as workflow code, and everything that it waits for is a step (docs/decisions/0187-the-ai-sdk-runs-its-own-loop.md).
-import type { ToolSet } from 'ai'
-import { passOf } from '../../blocks/workflows/engine/function-pass.ts'
+import { AISDKError, type ToolSet } from 'ai'
+import { type FunctionPass, passOf } from '../../blocks/workflows/engine/function-pass.ts'
 import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
 import { assertWorkflow, checkOptions, type DurableOptions, type DurableSettings } from './durable-options.ts'
 import { durableSettings, type SdkSettings, telemetryOf } from './durable-settings.ts'
 import { durableTool } from './durable-tools.ts'
+import { OnceCallbacks } from './once-callbacks.ts'
 import { ToolApprovals } from './tool-approvals.ts'
+
+/** How many calls of `durable` each pass has made. */
+const callCounts = new WeakMap<FunctionPass, number>()
+
+/** They judge a stored reply, so every replay would get them again. */
+const isSdkError = (error: unknown): boolean => AISDKError.isInstance(error)
 
 /**
  * Returns the settings for `streamText`, `generateText` or `ToolLoopAgent`, with each model call and tool call
- * as a step of this workflow. Call it in the workflow's function, and not inside a step.
+ * as a step of this workflow. A replay skips the callbacks among them. Call it in the workflow's function, and not inside a step.
  *
  * @example
  * ```ts
@@ -31,12 +38,16 @@ export function durable<Settings extends object, Tools extends ToolSet = {}>(
   const given = (settings ?? {}) as SdkSettings
   checkOptions(options, given.tools)
   const pass = passOf(workflow)
-  const turn = { ...options, workflow, pass, telemetry: pass && telemetryOf(pass, given) }
+  pass?.verdicts.add(isSdkError)
+  if (pass) callCounts.set(pass, (callCounts.get(pass) ?? 0) + 1)
+  const callbacks = pass && new OnceCallbacks(pass, `durable ${callCounts.get(pass)} `)
+  const turn = { ...options, workflow, pass, callbacks, telemetry: pass && telemetryOf(pass, given) }
   const approvals = new ToolApprovals(turn)
   const ownPolicies = new Set<unknown>()
   return durableSettings(turn, given, {
     tool: (name, tool) => ({
       ...durableTool(turn, name, tool, (call) => approvals.pass(call)),
+      ...callbacks?.of(tool, name),
       ...(tool.execute && { needsApproval: approvals.needOf(name, tool) }),
     }),
     policy(policy, tools) {
@@ -44,5 +55,6 @@ export function durable<Settings extends object, Tools extends ToolSet = {}>(
       ownPolicies.add(own)
       return own
     },
+    rest: (each) => callbacks?.of(each) ?? {},
   }) as Settings
 }

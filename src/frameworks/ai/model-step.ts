@@ -26,6 +26,7 @@ export async function modelStep(
   const report = turn.telemetry?.nextModelCall()
   let failure: { readonly error: unknown } | undefined
   const run = async (step: RunningStep): Promise<StoredReply> => {
+    if (turn.callbacks) turn.callbacks.isReplaying = false
     const linked = new LinkedSignal([step.signal, request.abortSignal])
     const headers = { 'idempotency-key': step.key, ...request.headers }
     const call = () => attempt(step, { ...request, headers, abortSignal: linked.signal })
@@ -43,7 +44,10 @@ export async function modelStep(
       linked.abort()
     }
   }
-  const { silenceTimeout: _, attempts = pass?.attempts, timeout, ...limits } = turn.modelStep ?? {}
+  // Only a page that waits is a reason to give up on an outage.
+  const usual = (pipe ?? turn.live) && pass?.attempts
+  const { silenceTimeout: _, attempts = usual, timeout, ...limits } = turn.modelStep ?? {}
+  // A stream has its limit for silence instead of the definition's `stepTimeout`.
   const options = {
     ...limits,
     attempts,

@@ -66,7 +66,9 @@ describe.each(['terminate', 'cancel'] as const)('%s', (stop) => {
   test('after the tool has finished warns of nothing', () =>
     simulate(async (app) => {
       const { booked, warned, direct, stopped } = shop(app)
-      expect(await stopped(stop, { refund: direct }, {}, () => booked.size > 0)).toEqual(['refund 1'])
+      expect(
+        await stopped(stop, { refund: direct }, { toolSteps: { refund: slowly } }, () => booked.size > 0),
+      ).toEqual(['refund 1'])
       expect(warned).toEqual([])
     }))
 

@@ -5,6 +5,7 @@ import { leafStep, withEffect } from '../../core/block/step-origin.ts'
 import { ifError, isAlthingError } from '../../core/contracts/errors.ts'
 import { finalIfRefused } from '../../core/retries/retry-errors.ts'
 import type { DurableOptions } from './durable-options.ts'
+import type { OnceCallbacks } from './once-callbacks.ts'
 import type { RealTelemetry } from './real-telemetry.ts'
 
 /** What the model, the tools and the approvals of one call of `durable` share. */
@@ -12,6 +13,8 @@ export interface Turn extends DurableOptions {
   readonly workflow: WorkflowContext
   readonly pass: FunctionPass | undefined
   readonly telemetry: RealTelemetry | undefined
+  /** Set within `durable`. */
+  readonly callbacks?: OnceCallbacks | undefined
   /** Set within `durableStream`, where the application's own stream goes to the page. */
   readonly pipe?: Pipe
 }

@@ -30,7 +30,7 @@ type ConfigOf<Of extends Graph> = Parameters<Of['invoke']>[1]
 /** Options for {@link durableGraph}: those of its workflow. */
 export interface DurableGraphOptions
   extends Omit<WorkflowOptions, 'perKey' | 'output' | 'childTimeout' | 'stepTimeout'> {
-  /** The time limit for each attempt at the whole graph. Default `'1d'`. */
+  /** The time limit for each attempt at the whole graph. Default: none. */
   readonly stepTimeout?: Duration
   /** Pass false in a process that only starts and reads runs, such as a serverless function. Default true. */
   readonly worker?: boolean
@@ -127,15 +127,10 @@ class GraphRuns {
     this.#althing = althing
     this.#threads = threads
     const output = (this.output = (id) => althing.bus.live(`${name}/${id}`))
-    const { worker = true, stepTimeout = '1d', budget, ...rest } = options
+    const { worker = true, budget, ...rest } = options
     const run = (workflow: WorkflowContext, request: Request) =>
       runGraph({ graph, threads, budget, runs: this.runs, live: output(workflow.id) }, workflow, request)
-    const settings = {
-      ...rest,
-      stepTimeout,
-      perKey: { concurrency: 1 },
-      output,
-    } as const
+    const settings = { ...rest, perKey: { concurrency: 1 }, output }
     this.runs = althing.workflows.open(name, worker ? run : undefined, settings)
     wrapToolNodes(graph)
   }

@@ -7,6 +7,7 @@ import { Budget } from '../../blocks/resilience/budgets/budget.ts'
 import type { Workflow } from '../../blocks/workflows/api/workflow.ts'
 import type { RunningStep, WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
+import { stepLife, type WithStepLife } from '../../core/block/step-origin.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
 import { failureKind } from '../../core/retries/failure-kind.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
@@ -61,7 +62,7 @@ export async function runGraph(place: Place, workflow: WorkflowContext, request:
         configurable,
         durability: 'sync',
         signal: attempt.stopped.signal,
-        callbacks: [gateOf(attempt), ...(budget ? [meterOf(budget, step)] : [])],
+        callbacks: [gateOf(attempt, step), ...(budget ? [meterOf(budget, step)] : [])],
       }
       const settings = { ...config, ...own } as Config
       const stream = () => showAll(graph, attempt, input, settings, progress?.hasBegun === true)
@@ -84,7 +85,7 @@ function addressed(input: unknown, interrupts: readonly string[]): unknown {
 }
 
 /** A node starts only once its checkpoint is stored. Its id, and so its idempotency keys, derive from that. */
-function gateOf(attempt: GraphAttempt): CallbackHandlerMethods {
+function gateOf(attempt: GraphAttempt, step: RunningStep & WithStepLife): CallbackHandlerMethods {
   const handleChainStart: CallbackHandlerMethods['handleChainStart'] = (
     _chain,
     _input,
@@ -96,6 +97,7 @@ function gateOf(attempt: GraphAttempt): CallbackHandlerMethods {
     const task = metadata?.['langgraph_checkpoint_ns']
     if (typeof task !== 'string' || metadata?.['langgraph_node'] === '__start__') return undefined
     if (!tags?.some((tag) => tag.startsWith('graph:step:'))) return undefined
+    step[stepLife]?.().touch()
     // If the commit fails, the attempt is over, and the node never starts.
     return attempt
       .release(task.slice(0, Math.max(0, task.lastIndexOf('|'))))

@@ -96,7 +96,7 @@ async function modelStep<Reply>(
   // A model changes nothing, unless its provider runs tools.
   const effect = request.tools.some(({ type }) => type === 'hosted_tool') ? 'external' : 'none'
   const options = withEffect(effect, {
-    attempts: pass.attempts,
+    attempts: turn.attempts,
     ...limits,
     ...turn.modelStep,
     [leafStep]: true,

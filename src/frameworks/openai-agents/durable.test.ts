@@ -53,6 +53,16 @@ test('a run that waits for days reports each span and hook once, and only true a
       expect(answer).toContain('not approved')
   }))
 
+test("a guardrail's tripwire ends the run", () =>
+  scene(async ({ althing }) => {
+    const inputGuardrails = [
+      { name: 'no', execute: async () => ({ tripwireTriggered: true, outputInfo: 0 }) },
+    ]
+    const agent = new Agent({ name: 'a', model: modelOf(() => [assistantMessage('hi')]), inputGuardrails })
+    const turns = althing.workflows.open('turn', async (w) => (await durable(w).run(agent, 'hi')).finalOutput)
+    await expect(turns.run(null)).rejects.toThrow('was rolled back: Input guardrail triggered')
+  }))
+
 test('the words of a stream that was cut off are replaced', () =>
   scene(async ({ althing }) => {
     let calls = 0

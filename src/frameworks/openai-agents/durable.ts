@@ -1,10 +1,12 @@
 import { isDeepStrictEqual } from 'node:util'
 import {
+  AgentsError,
   Runner,
   type RunState,
   type RunToolApprovalItem,
   type Session,
   type TracingProcessor,
+  UserError,
 } from '@openai/agents'
 import type { LiveStream } from '../../blocks/bus/live/live-stream.ts'
 import type { Budget } from '../../blocks/resilience/budgets/budget.ts'
@@ -74,6 +76,9 @@ export function durable(workflow: WorkflowContext, options: DurableRunnerOptions
   const [page, { config }] = [pageOf(pass, live as LiveStream<unknown> | undefined), runner]
   const counts = eventCounts.get(pass) ?? new Map<string, number>()
   eventCounts.set(pass, counts)
+  pass.verdicts.add(isVerdict)
+  // Only a page that waits is a reason to give up on an outage.
+  const attempts = live && pass.attempts
 
   const run = async (
     agent: AnyAgent,
@@ -97,7 +102,7 @@ export function durable(workflow: WorkflowContext, options: DurableRunnerOptions
     const held = (input as { _context?: object })._context ?? given.context
     const context: unknown =
       held !== undefined && 'isToolApproved' in Object(held) ? Reflect.get(held as object, 'context') : held
-    const turn = { workflow, pass, budget, modelStep, context, counts, onAttempt: page.cut }
+    const turn = { workflow, pass, budget, attempts, modelStep, context, counts, onAttempt: page.cut }
     const session = given.session && durableSession(given.session)
     return await current.run({ turn }, () => own.run(durableAgent(agent), input, { ...given, session } as {}))
   }
@@ -118,6 +123,9 @@ export function durable(workflow: WorkflowContext, options: DurableRunnerOptions
   }
   return { run: run as Runner['run'], approvals, show: page.show }
 }
+
+/** Such as a guardrail's tripwire, or `maxTurns`. A `UserError` is a bug. */
+const isVerdict = (error: unknown): boolean => error instanceof AgentsError && !(error instanceof UserError)
 
 const eventCounts = new WeakMap<FunctionPass, Map<string, number>>()
 

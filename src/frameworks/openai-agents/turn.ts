@@ -17,6 +17,8 @@ export interface Turn {
   readonly workflow: WorkflowContext
   readonly pass: FunctionPass
   readonly budget: Budget | undefined
+  /** For a step in an outage. Absent: as the workflow says. */
+  readonly attempts: number | undefined
   readonly modelStep: WorkflowStepOptions | undefined
   /** The application's own context, which its tools may change. */
   readonly context: unknown
@@ -62,7 +64,7 @@ export function stepped<Given extends unknown[], Result>(
         throw ['outage', 'rate-limit'].includes(failureKind(error)) ? error : reject(error as Error)
       }
     }
-    const options = withEffect(effect, { attempts: pass.attempts })
+    const options = withEffect(effect, { attempts: effect === 'none' ? turn.attempts : pass.attempts })
     const { output, changes = [] } = await workflow
       .step(typeof name === 'string' ? name : name(...given), run, options)
       .catch((error: unknown) => Promise.reject(thrownBy(error)))
