@@ -13,7 +13,13 @@ import { ActorKeys } from './actor-keys.ts'
 import type { ActorContextMethods, ActorsOptions } from './actor-types.ts'
 import type { ActorTarget } from './effect-types.ts'
 import { RetryPolicy } from './retry-policy.ts'
-import { mergedOptions, type StatedOptions, statedOptions } from './stated-options.ts'
+import {
+  actorDefaults,
+  defaultKeepKeysMs,
+  mergedOptions,
+  type StatedOptions,
+  statedOptions,
+} from './stated-options.ts'
 
 export type AnyState = Readonly<Record<string, unknown>>
 export type AnyOptions = ActorsOptions<AnyState, unknown, ActorContextMethods<AnyState, unknown>> & {
@@ -120,7 +126,7 @@ export class ActorKind {
 
   /** How long a caller waits by default. */
   get callMs(): number {
-    return 15_000 + (this.#options.timeout ?? 0)
+    return actorDefaults.callMs + (this.#options.timeout ?? 0)
   }
 
   get maxCallMs(): number {
@@ -128,7 +134,7 @@ export class ActorKind {
   }
 
   get keepKeysMs(): number {
-    return Math.max(this.#options.keepKeysFor ?? 86_400_000, this.hasTimeout ? this.maxCallMs : 0)
+    return Math.max(this.#options.keepKeysFor ?? defaultKeepKeysMs, this.hasTimeout ? this.maxCallMs : 0)
   }
 
   get retry(): RetryPolicy {

@@ -67,3 +67,20 @@ test('by default a key outlasts its receipt, for local and remote callers', () =
     await sleep(app.world, 120_000)
     expect(await add()).toEqual([1, 2])
   }))
+
+test('a key outlasts its receipt even if its call fills a whole transaction', () =>
+  simulate(async (app) => {
+    const counters = openCounters(app, {
+      run(self, count) {
+        for (let entry = 0; entry < Number(count); entry++) self.map('entries').set(`${entry}`, 0)
+        self.set('count', self.state.count + 1)
+        return self.state.count
+      },
+    })
+    await counters.host()
+    const counts = ['121', '122', '123', '124', '125', '126']
+    const call = (count: string) => counters.call(count, 'run', count, { key: 'a' })
+    await Promise.all(counts.map(call))
+    await sleep(app.world, 120_000)
+    expect(await Promise.all(counts.map(call))).toEqual([1, 1, 1, 1, 1, 1])
+  }))

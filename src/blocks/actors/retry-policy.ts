@@ -4,7 +4,7 @@ import type { World } from '../../core/contracts/world.ts'
 import { wishFor } from '../../core/retries/judge-failure.ts'
 import { refusalIn, refusalWait } from '../../core/retries/refusal-wait.ts'
 import { decideRetry, firstFailureHint, type RetryDecision } from '../../core/retries/retry-policy.ts'
-import { defaultBackoff, type StatedOptions } from './stated-options.ts'
+import { actorDefaults, defaultBackoff, type StatedOptions } from './stated-options.ts'
 
 /** A method that was too slow will probably be too slow again, and each run may cost money. */
 const maxTimeouts = 3
@@ -25,7 +25,7 @@ export class RetryPolicy {
   readonly #attempts: number
   readonly #backoff: BackoffRange
 
-  constructor({ attempts = 10, backoff = defaultBackoff }: StatedOptions) {
+  constructor({ attempts = actorDefaults.attempts, backoff = defaultBackoff }: StatedOptions) {
     this.#attempts = attempts
     this.#backoff = backoff
   }

@@ -20,7 +20,10 @@ export interface StatedOptions {
   readonly backoff?: BackoffRange | undefined
 }
 
-export const defaultBackoff = { minMs: 1_000, maxMs: 300_000 }
+/** They apply where no process states a value. */
+export const actorDefaults = { attempts: 10, backoff: '1s', keepKeysFor: '1d', callMs: 15_000 } as const
+export const defaultBackoff = { minMs: durationArgument('backoff', actorDefaults.backoff), maxMs: 300_000 }
+export const defaultKeepKeysMs = durationArgument('keepKeysFor', actorDefaults.keepKeysFor)
 
 /** While hosts disagree, nothing is stopped or repeated that one of them would not stop or repeat. */
 const safer: SaferValues<StatedOptions> = { timeout: Math.max, keepKeysFor: Math.max, attempts: Math.min }
@@ -29,7 +32,10 @@ const safer: SaferValues<StatedOptions> = { timeout: Math.max, keepKeysFor: Math
 export function statedOptions(
   options: Pick<ActorsOptions<object, unknown, never>, keyof StatedOptions>,
 ): StatedOptions {
-  const { timeout, keepKeysFor, attempts, backoff } = options
+  const { timeout } = options
+  const keepKeysFor = options.keepKeysFor ?? undefined
+  const attempts = options.attempts ?? undefined
+  const backoff = options.backoff ?? undefined
   const timeoutMs = timeout === undefined ? undefined : durationArgument('timeout', timeout, 1)
   if ((timeoutMs ?? 0) > 86_400_000) throw invalidArgument('timeout', timeout, 'at most 1d')
   const range =

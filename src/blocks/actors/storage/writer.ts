@@ -92,10 +92,10 @@ export class Writer {
     // A receipt must not make a tell fail that fits without it.
     if (mailKey === undefined || (key !== undefined && hasRoom(write, stored, room)))
       write.addReceipt((receipt = receiptName(request)), stored)
-    const writes = this.#split(write, request)
+    const keptKey = receipt && keptKeyOf(kind, request)
+    const writes = this.#split(write, request, keptKey ? 2 : 0)
     const commit = writes[0]
     if (receipt !== undefined) receipts.set(receipt, json)
-    const keptKey = receipt && keptKeyOf(kind, request)
     if (keptKey) {
       commit.putIfRoom(keptKey, Buffer.from(stored), room)
       if (isErasable(request.id, receiptName(request), json))
@@ -107,20 +107,23 @@ export class Writer {
     return { request, isThrown: false, value, json, receipt }
   }
 
-  /** Returns a write's transactions. Throws `too-large`. */
-  #split(write: Write, { method, mailKey }: Request): [Write, ...Write[]] {
+  /** Returns a write's transactions. The first has room for `spareKeys` more. Throws `too-large`. */
+  #split(write: Write, { method, mailKey }: Request, spareKeys: number): [Write, ...Write[]] {
     const { room } = this
     const isSingle = write.splitSpans(room)
-    if (isSingle && fitsBeside(write, nothing, room)) return [write]
+    const fits = isSingle && fitsBeside(write, nothing, room)
+    if (fits && write.operations + spareKeys <= room.operations) return [write]
     const { keysMax } = actorLimits
-    const needsLog = !isSingle && write.operations <= keysMax
+    const needsLog = (fits || !isSingle) && write.operations <= keysMax
     const writes = needsLog ? withRedoLog(write, this.#silo, mailKey) : undefined
-    if (writes === undefined || !fitsBeside(writes[0], nothing, room))
+    if (writes === undefined || !fitsBeside(writes[0], nothing, room)) {
+      if (fits) return [write]
       throw refusal(
         'too-large',
         `the method '${shownMethod(method)}' writes ${write.operations} keys and ${(writes?.[0] ?? write).bytes} bytes, counting fields, items, tells and its result; ` +
           `one call can write ${keysMax} keys and ${room.bytes} bytes`,
       )
+    }
     write.actor.extend().redoCount++
     return writes
   }
