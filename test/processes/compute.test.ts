@@ -77,6 +77,7 @@ onLinux('a program gets its input, and is killed with its children', async () =>
     stdout: '[1]',
     stderr: '$(x); ü\n',
   })
+  expect(await compute.run(sh('yes | head -c 40000'))).toMatchObject({ isTruncated: true })
   await expect(compute.run(sh('echo no >&2; exit 7'), null, once)).rejects.toThrow(
     'sh ended with exit code 7: no',
   )

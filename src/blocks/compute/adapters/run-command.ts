@@ -27,6 +27,8 @@ export async function runCommand(
   })
   const { child } = group
   const [stdout, stderr] = [tailOf(child.stdout), tailOf(child.stderr)]
+  let stdoutChars = 0
+  child.stdout?.on('data', (text: string) => (stdoutChars += text.length))
   if (service !== undefined) child.stderr?.on('data', (text: string) => process.stderr.write(text))
   // A program need not read its input.
   child.stdin?.on('error', () => {}).end(call.input)
@@ -35,7 +37,9 @@ export async function runCommand(
   const work = group.ended.then(async (how): Promise<TaskOutcome> => {
     await settledWithin(world, closed, outputMs)
     for (const stream of child.stdio) stream?.destroy()
-    if (how === undefined) return { result: jsonBytes({ stdout: stdout(), stderr: stderr() }), writes: [] }
+    const isTruncated = stdoutChars > keptChars || undefined
+    if (how === undefined)
+      return { result: jsonBytes({ stdout: stdout(), stderr: stderr(), isTruncated }), writes: [] }
     return failed([`${name} ${how}`, stderr().trim().slice(-1_000)].filter(Boolean).join(': '))
   })
   void withinGrace(world, work, signal).then(() => group.signal('SIGKILL'))

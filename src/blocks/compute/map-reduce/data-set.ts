@@ -79,8 +79,11 @@ export class DataSet<K extends Key = string, Value = unknown> {
   }
 
   async *#lines(): AsyncGenerator<string> {
-    for await (const batch of this.batches())
-      yield batch.map((pair) => `${resultJson('pair', pair, valueDialects.store)}\n`).join('')
+    for await (const batch of this.batches()) {
+      const lines = batch.map((pair) => `${resultJson('pair', pair, valueDialects.store)}\n`).join('')
+      // Other programs read the file, and need no marks of types.
+      yield lines.includes('\t') ? lines.replace(/(?<! ) *\t/g, '') : lines
+    }
   }
 
   /** Frees the data on the workers. Data sets derived from it stay usable. Safe to call more than once. */

@@ -45,6 +45,18 @@ test('each line of a directory is read once and in order, wherever blocks and sp
     await compute.close()
   }))
 
+test('a saved result has the items of a Set, and a NaN is refused', () =>
+  withFiles(async (bed) => {
+    const compute = new ComputeService({ ...bed, files: () => bed.files })
+    const sets: MapReduceJob<number> = { map: (n, emit) => emit('k', new Set([n / n])) }
+    await compute.work({ tasks: { sets } })
+    await (await compute.mapReduce('sets', { input: [5] })).save('/out')
+    const undefinedRatio = await compute.mapReduce('sets', { input: [0] })
+    await expect(undefinedRatio.save('/out')).rejects.toThrow('NaN')
+    expect(await bed.files.readText('/out')).toBe('["k",[1]]\n')
+    await compute.close()
+  }))
+
 test('stored tables are read across blocks, packed or not, and a row that map throws at is named', () =>
   withFiles(async (bed) => {
     const { files } = bed
