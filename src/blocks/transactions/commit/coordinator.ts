@@ -1,7 +1,8 @@
 // The commit protocols, written as workflows: so they share the journal, the takeover and the operator's view.
 import type { Duration } from '../../../core/base/duration.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
-import { wishOf } from '../../queues/job-errors.ts'
+import { judgeFailure } from '../../../core/retries/judge-failure.ts'
+import { wishOf, withWish } from '../../../core/retries/retry-errors.ts'
 import type { BranchCall } from '../../../protocols/commit/branch-rules.ts'
 import { type Ballot, ballotStep } from '../../../protocols/commit/decision.ts'
 import type { StepContext } from '../../workflows/engine/workflow-context.ts'
@@ -160,8 +161,21 @@ export class Commit {
       parties: kind === '3pc' ? this.#parties : undefined,
       signal,
     }
-    await (call === 'prepare'
-      ? participant.prepare(branch, this.#payloads[party] as never)
-      : participant[call](branch))
+    try {
+      await (call === 'prepare'
+        ? participant.prepare(branch, this.#payloads[party] as never)
+        : participant[call](branch))
+    } catch (error) {
+      throw kind === 'saga' ? error : asOrdinaryFailure(error)
+    }
   }
+}
+
+/**
+ * Keeps an error's HTTP status from parking the transaction, since the other participants hold locks. A failed
+ * `prepare` aborts it, and any later call is retried. Only the participant's own `reject` is final.
+ */
+function asOrdinaryFailure(error: unknown): unknown {
+  if (typeof error !== 'object' || error === null || Object.keys(wishOf(error)).length > 0) return error
+  return withWish(error as Error, { minDelayMs: judgeFailure(error).retryAfterMs })
 }
