@@ -11,6 +11,8 @@ test.each<[Values, PolicyRules]>([
   [{ retry: { maxPause: '9s' } }, { retry: { backoff: { first: '1s', max: '9s' } } }],
   [{ retry: { pauseMax: null } }, { retry: { backoff: { first: '1s' } } }],
   [{ retry: { pause: '2s', backoff: { first: '3s' } } }, { retry: { backoff: { first: '3s', max: '30s' } } }],
+  [{ retry: { backoff: { most: '2s' } } }, { retry: { backoff: { max: '2s' } } }],
+  [{ backoff: { first: '1s', most: '2s' } }, { retry: { backoff: { first: '1s', max: '2s' } } }],
 ])('the stored order %j still applies', (stored, changed) => {
   expect(changedRules(inCode, stored)).toEqual({ ...inCode, ...changed })
 })

@@ -9,12 +9,17 @@ export function withCurrentRuleNames(changes: Fields, inCode: JsonValue | undefi
   return {
     ...changes,
     ...(isObject(breaker) && { breaker: currentBreaker(breaker) }),
-    ...(isObject(retry) && { retry: currentRetry(retry, fieldsOf(inCode)) }),
+    ...(isObject(retry) && { retry: currentRetry(withCurrentBackoff(retry), fieldsOf(inCode)) }),
   }
 }
 
 function currentBreaker({ openForMax, ...breaker }: Fields): Fields {
   return openForMax === undefined ? breaker : { ...breaker, maxOpenFor: openForMax }
+}
+
+function withCurrentBackoff(retry: Fields): Fields {
+  const { most, ...backoff } = fieldsOf(retry['backoff'])
+  return most === undefined ? retry : { ...retry, backoff: { ...backoff, max: most } }
 }
 
 /** A change of `backoff` replaces it whole, while each former name changed one of its ends. */
