@@ -43,9 +43,27 @@ export const longFiles: readonly string[] = [
   'src/blocks/{locks/lock-faults,primitives/primitives-faults}.test.ts',
   'src/{protocols/paxos/all-schedules,testing/consensus/pbft-faults}.test.ts',
   'test/soak/places/region-drill.test.ts',
-  // In the browser, CI has the console's main pages, signing in, config, workflows and repairs.
+  // In the browser, CI has the console's main pages, signing in, workflows and repairs.
   'test/browser/{actors,agora,compute,files,gateway,lab,observe,shards,site,streams,traffic-page}.test.ts',
-  'test/browser/{topics,transactions}.test.ts',
+  'test/browser/{chat,config,topics,transactions}.test.ts',
+  // Generated programs and repeated faults. CI has the workflow and actor models, and each block's simulation.
+  'test/{chat-model/chat-model,actor-model/owned-work,conformance/workflow-model}.test.ts',
+  'src/frameworks/{langgraph/generated-graphs,openai-agents/generated-agents}.test.ts',
+  'src/testing/{consensus/simulate-consensus,simulate/node-test,simulate/paused-holder}.test.ts',
+  'src/blocks/{actors/homes/homes-under-faults,workflows/temporal-features}.test.ts',
+  'src/blocks/compute/map-reduce/near-blocks.test.ts',
+  'test/processes/{bursts,compute,rabbit-bridge,state-on-disk,streams}.test.ts',
+  // Large values, full stores and long histories.
+  'test/{full-store,seams/large-values,conformance/size/every-operation}.test.ts',
+  'src/cluster/{serving/client-session,store/packed-history}.test.ts',
+  'src/blocks/workflows/adapters/keys/run-lists.test.ts',
+  // Administration on real servers. CI has backups, migrations, and the releases' data in folders and on nodes.
+  'test/conformance/postgres-{administration,run-operations,schema,serverless,shared-syncs}.test.ts',
+  'test/conformance/{blobs-cluster,etcd-door/same-as-etcd}.test.ts',
+  'test/compatibility/{examples,outside-data}.processes.test.ts',
+  'test/processes/{seals,secured-examples,store-of-a-project,upgrade}.test.ts',
+  'src/compat/zookeeper/source/zookeeper-migration.test.ts',
+  'test/installed/{agents/agents,bundles}.test.ts',
   // Every test in these is tagged. The list spares CI a process for each file.
   'test/processes/{actor-homes,agora-hosts,console-traces,home-tools,quiet-demo,rolling-deploy,scaling-tutorial}.test.ts',
   'test/compatibility/{moved,peers,queues,upgrade-under-load}.processes.test.ts',
