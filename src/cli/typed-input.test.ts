@@ -178,8 +178,9 @@ test.each([
   ['a terminal that closes', [], '', 1],
   ['a terminal that says yes', [], 'yes\n', 0],
   ['a terminal, with --yes', ['--yes'], '', 0],
-  ['a program', [], undefined, 0],
-])('an empty prefix deletes every key unless a person refuses: %s', async (_, flags, answer, code) => {
+  ['a program', [], undefined, 2],
+  ['a program, with --yes', ['--yes'], undefined, 0],
+])('an empty prefix deletes every key only if that is confirmed: %s', async (_, flags, answer, code) => {
   const url = ['--url', `file:${folder}/emptied`]
   await runCommand(['put', 'kept', '1', ...url])
   const stdin = Object.assign(Readable.from([answer ?? '']), { isTTY: answer !== undefined })

@@ -1,7 +1,7 @@
 import { createInterface } from 'node:readline'
 import type { Command } from 'commander'
 import { withoutCredentials } from '../../core/base/url-text.ts'
-import { refusal } from '../../core/contracts/errors.ts'
+import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { TxnRequest } from '../../core/contracts/store.ts'
 import { sparingOwnKeys } from '../../core/store/own-keys.ts'
 import { keyRange, prefixKeyRange } from '../../server/http/store/key-range.ts'
@@ -16,13 +16,13 @@ export function registerDelCommand(program: Command): void {
     takes: {
       '<key>': '',
       '--prefix': 'delete all keys that start with KEY, in one revision',
-      '--yes': 'skip the confirmation prompt when an empty prefix would delete all your keys',
+      '--yes': 'let an empty prefix delete all your keys, without asking at a terminal',
       '--force': "also delete Althing's own keys, under /althing/. This can destroy runs, jobs and locks",
     },
     run: async ({ key, prefix, yes, force, ...options }) => {
       const range = prefix === true ? prefixKeyRange(key) : keyRange(key)
       const reply = await withRawStore(options, async (raw, url) => {
-        if (key === '' && yes !== true && options.json !== true) await confirmEveryKey(url, force)
+        if (key === '' && yes !== true) await confirmEveryKey(url, force, options.json)
         const request: TxnRequest = { then: [{ op: 'delete', ...range }] }
         return await (force === true ? raw.txn(request) : sparingOwnKeys(request, (each) => raw.txn(each)))
       })
@@ -33,10 +33,11 @@ export function registerDelCommand(program: Command): void {
   })
 }
 
-/** A variable without a value gives an empty prefix. Only a person at a terminal is asked. Rejects with `aborted`. */
-async function confirmEveryKey(url: string, isForced = false): Promise<void> {
+/** A variable without a value gives an empty prefix. Rejects with `aborted`, or `invalid-argument` if nobody can be asked. */
+async function confirmEveryKey(url: string, isForced = false, asJson = false): Promise<void> {
   const { stdin: input, stderr } = process
-  if (!input.isTTY || !stderr.isTTY) return
+  if (asJson || !input.isTTY || !stderr.isTTY)
+    throw invalidArgument('the prefix', '', 'at least one character; to delete every key, add --yes')
   const own = isForced ? 'with all locks, queues and files' : "except Althing's own"
   stderr.write(
     `The prefix is empty. This deletes EVERY key of ${withoutCredentials(url)}, ${own}.\nType yes to continue: `,
