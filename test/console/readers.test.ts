@@ -72,6 +72,12 @@ test.each([
   expect([await shownTo(true), await shownTo('read-only')]).toEqual([[webhook, signing], []])
 })
 
+test("a reader cannot compute a run's random values", async () => {
+  expect(JSON.parse(await read('read-only', 'workflows/refund/7/history'))).toMatchObject({
+    replay: { seed: '***' },
+  })
+})
+
 test('a reader sees the rest of the data', async () => {
   expect(JSON.parse(await read('read-only', 'queues/mails/jobs/ask'))).toMatchObject({ id: 'ask' })
   expect(await read('read-only', 'kv/links%2Fada?raw=true')).toBe('"https://shop.test/approve/***"')

@@ -6,7 +6,8 @@ export const mask = '***'
 
 const secretNames =
   'pass(?:word|wd|phrase)|secret|token|credentials?|authorization|cookie|(?:api|private|access|secret)[-_]?key|webhook(?:[-_]?url)?'
-const secretName = new RegExp(`(?:${secretNames})$`, 'i')
+/** A run's random values follow from its seed. */
+const secretName = new RegExp(`(?:${secretNames}|^seed)$`, 'i')
 const secretParameter = new RegExp(`(?:${secretNames}|signature)$|^(?:key|sig|code|auth|otp)$`, 'i')
 const secretJsonField = new RegExp(String.raw`((?:${secretNames})":\s*")(?:[^"\\]|\\.){1,4096}`, 'gi')
 const targetName = /^(?:url|url\.path|http\.target)$/
