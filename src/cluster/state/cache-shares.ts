@@ -16,8 +16,8 @@ export const cacheShares = {
   unhurriedLast: 1 / 6,
   /** A store in memory moves to disk once its history is this large, however few its keys. Busy queues of small jobs stay below. */
   historyInMemory: 2,
-  /** Writers wait for a checkpoint while this much history is in memory. */
-  historyBehind: 2.5,
+  /** Writers may add this much history in the course of a checkpoint, and again during its flush. */
+  historyGrowth: 1 / 2,
   /** The history holds between one and two times this. */
   history: 3 / 8,
   /** The same, while older history is on disk. The rest will follow it anyway, and each checkpoint until then would write it again. */

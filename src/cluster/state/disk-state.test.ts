@@ -110,7 +110,7 @@ test('the history of a few keys leaves memory once it outgrows the cache, and st
     }
     expect(await rewrite(await openStore(world, { cacheBytes: 2 ** 30 }))).toBeGreaterThan(10 * cacheBytes)
     for (const directory of ['data', 'new']) {
-      expect(await rewrite(await openStore(world, { directory }))).toBeLessThan(3 * cacheBytes)
+      expect(await rewrite(await openStore(world, { directory }))).toBeLessThan(5 * cacheBytes)
       const store = await openStore(world, { directory })
       expect((await store.range({ key: keyOf(0), revision: 3 })).kvs).toMatchObject([{ version: 2 }])
       await store.close()

@@ -67,6 +67,8 @@ export class DiskState {
   #neededPageId = 0
   /** How far the checkpoint and its flush are, from 0 to 1. */
   #progress = 0
+  /** The history in memory when the checkpoint began, or when it ended. */
+  #listedAtPhase = 0
   #needsSnapshot = false
   #hasMoved = false
   #mayCreate = true
@@ -141,12 +143,11 @@ export class DiskState {
     const { changedFirst, changedLast } = cacheShares
     if (!this.#isSaving && !this.#isFlushing) return false
     const share = changedFirst + this.#progress * (changedLast - changedFirst)
-    return this.#changedBytes > share * this.cacheBytes || this.#hasHistoryOver(cacheShares.historyBehind)
-  }
-
-  /** Keys that are rewritten, or soon deleted, leave few changes but a large history. */
-  #hasHistoryOver(share: number): boolean {
-    return (this.#form.history?.().listedBytes ?? 0) > share * this.cacheBytes
+    if (this.#changedBytes > share * this.cacheBytes) return true
+    // Keys that are rewritten, or soon deleted, leave few changes but a large history.
+    const phaseProgress = this.#isSaving ? this.#progress / savingShare : this.#progress
+    const growth = changedFirst + phaseProgress * cacheShares.historyGrowth
+    return this.#listedBytes > Math.max(this.#listedAtPhase, this.cacheBytes) + growth * this.cacheBytes
   }
 
   /** Gives the model the state in the newest snapshot file. It keeps its own until then. */
@@ -294,6 +295,11 @@ export class DiskState {
     if (!this.#isClosed && !this.#isFlushing && this.#mayLeaveDisk) this.#events?.emptied()
   }
 
+  /** The same without large deletes, which must not hold writers up. */
+  get #listedBytes(): number {
+    return this.#form.history?.().listedBytes ?? 0
+  }
+
   get #changedBytes(): number {
     const { versions } = this.#form.keys()
     return versions instanceof LayeredVersions ? versions.changes.bytes : 0
@@ -307,6 +313,7 @@ export class DiskState {
       )
     await checkpoint.checkRoom(this.#folder)
     this.#isSaving = true
+    this.#listedAtPhase = this.#listedBytes
     try {
       for await (const chunk of checkpoint.chunks(this.#world)) {
         await this.#step(savingShare * checkpoint.progress)
@@ -317,6 +324,7 @@ export class DiskState {
       throw this.#isClosed ? closedError() : cause
     } finally {
       this.#isSaving = false
+      this.#listedAtPhase = this.#listedBytes
       this.#settle()
       this.#advance(savingShare)
     }
@@ -324,7 +332,7 @@ export class DiskState {
 
   #step(progress: number): Promise<void> | undefined {
     this.#advance(progress)
-    if (this.#hasHistoryOver(1)) return undefined
+    if (this.#listedBytes > this.cacheBytes) return undefined
     const { unhurriedFirst, unhurriedLast } = cacheShares
     const share = unhurriedFirst + progress * (unhurriedLast - unhurriedFirst)
     return this.#pace.rest(this.#changedBytes, share * this.cacheBytes)
