@@ -95,7 +95,7 @@ describe.skipIf(redisUnavailable() !== undefined)('revisions that Redis has skip
   test('are read from a stored sample', async () => {
     const server = await RedisServer.start({})
     onTestFinished(() => server.stop())
-    await using althing = await current.open(server.url, { world })
+    await using althing = await current.open(server.url, { world, accept })
     await althing.store.put('k', 0)
     const skips =
       'cmsgpack.pack({ gaps = { { 2, 9000 } }, floor = 9000, compacted = 0, purged = 0, cleared = 0 })'

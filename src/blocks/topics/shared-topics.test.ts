@@ -1,6 +1,8 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { type App, simulate } from '../../core/block/test-bed.test-support.ts'
+import { decorated } from '../../core/base/decorated.ts'
+import type { Log } from '../../core/contracts/log.ts'
+import { type App, overriding, simulate } from '../../core/block/test-bed.test-support.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import { keyFromBytes, keyToBytes } from './binary-keys.ts'
 import { all } from './changed-log.test-support.ts'
@@ -9,15 +11,16 @@ import { collect, fill, numbers, serviceWith, sorted } from './topic-bed.test-su
 import { TopicService } from './topic-service.ts'
 
 /** Sees only the first `count.partitions` of each topic. */
-function sharing(app: App, count: { partitions: number }): TopicService {
-  return serviceWith(app, () => ({
-    shared: {
-      appendTimeoutMs: 5_000,
-      topic: async (name) => ({ name, ...count }),
-      partitions: async (names) => new Map(names.map((name) => [name, count.partitions])),
-      showOffset: () => {},
-    },
-  }))
+function sharing(app: App, count: { partitions: number }, isSeparate = false): TopicService {
+  const shared: Log['shared'] = {
+    appendTimeoutMs: 5_000,
+    topic: async (name) => ({ name, ...count }),
+    partitions: async (names) => new Map(names.map((name) => [name, count.partitions])),
+    showOffset: () => {},
+  }
+  if (!isSeparate) return serviceWith(app, () => ({ shared }))
+  const openLog = async () => decorated(await app.store.openLog!(), { shared })
+  return new TopicService({ ...app, store: overriding(app.store, { openLog: undefined }), openLog })
 }
 
 test('groups, readers and producers take up added partitions, and miss none of their messages', () =>
@@ -54,7 +57,7 @@ test('an event stream stays whole when partitions are added', () =>
   simulate(async (app) => {
     await new TopicService(app).open('bank', { partitions: 4 }).describe()
     for (const [round, partitions] of [1, 4].entries()) {
-      const events = sharing(app, { partitions }).events('bank', { types: { noted: {} } })
+      const events = sharing(app, { partitions }, true).events('bank', { types: { noted: {} } })
       for (const stream of 'abcd') {
         await events.append(stream, [{ type: 'noted', data: round }], { expectedVersion: round })
         expect((await all(events.read(stream))).map(({ data }) => data)).toEqual(numbers(0, round + 1))

@@ -57,6 +57,10 @@ test('a process with another log than the one that has the topic is refused', ()
     await expect(topicsOn(second, 'nats').open('orders').publish(2)).rejects.toMatchObject(wrong)
     expect(await topicsOn(first, 'redis').open('orders').publish(2)).toMatchObject({ offset: 1 })
 
+    const sample = Buffer.from('{"engine":"kafka","copy":""}')
+    await store.txn({ then: [{ op: 'put', key: '/althing/topics/stored/log', value: sample }] })
+    await expect(forgetful.open('stored').publish(1)).rejects.toThrow('is in a log on kafka')
+
     // Other topics are free, as are a removed one and a log that is the store's own server.
     await topicsOn(first, 'redis').open('orders').remove()
     await topicsOn(store, 'redis').open('mails').publish(1)

@@ -5,7 +5,8 @@ import { DoorBed } from '../../compat/endpoints/door-bed.test-support.ts'
 import { WireClient } from '../../compat/etcd/wire-client.test-support.ts'
 import { methods } from '../../engines/etcd/messages.ts'
 import { openHttpTestBed } from '../../server/http/http-test-bed.test-support.ts'
-import type { Store } from '../contracts/store.ts'
+import { writeTxn } from '../contracts/fenced-txn.ts'
+import type { Store, WriteOptions } from '../contracts/store.ts'
 
 const run = '/althing/transactions/run'
 const all = ['/a', run, '/althing0', 'z']
@@ -46,6 +47,12 @@ test("code can read Althing's own keys, but not write them", async () => {
   for (const write of writes) await expect((async () => await write())()).rejects.toMatchObject(refused)
   expect(await store.deletePrefix('/a')).toBe(2)
   expect([(await store.get(run))?.value, await left(raw)]).toEqual([1, [run, 'z']])
+})
+
+test('a low-level write refuses a SQL transaction that it cannot join', async () => {
+  await using althing = await open('memory:')
+  const write = async () => await writeTxn(althing.raw, {}, { transaction: {} } as WriteOptions)
+  await expect(write()).rejects.toMatchObject({ details: { field: 'transaction' } })
 })
 
 test("the HTTP API spares Althing's own keys, and answers once for each operation", async () => {
