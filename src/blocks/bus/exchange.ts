@@ -1,5 +1,4 @@
 import { callOptions, checkOptionNames } from '../../core/contracts/call-options.ts'
-import { refuseOption } from '../../core/contracts/known-options.ts'
 import { oneOf } from '../../core/contracts/one-of.ts'
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
 import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
@@ -103,7 +102,6 @@ export class Exchange {
   async publish(subject: string, data: unknown, options: RouteOptions = {}): Promise<Routed> {
     checkOptionNames(options, jobOptionNames)
     const { headers = {}, signal, timeoutMs, fence } = options
-    refuseOption('exchange.publish', options)
     wordsOf('subject', subject, false)
     checkedHeaders('headers', headers)
     const key = exchangeKey(this.name)

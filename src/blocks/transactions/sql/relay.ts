@@ -4,7 +4,7 @@ import { grouped } from '../../../core/base/grouped.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
-import { invalidArgument } from '../../../core/contracts/errors.ts'
+import { ifError, invalidArgument } from '../../../core/contracts/errors.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
 import { pause, settledWithin, untilAborted } from '../../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
@@ -157,7 +157,7 @@ export class Relay<Connection> {
         if (lanes.length > 0) await settledWithin(table.world, Promise.all(lanes), slowMs)
         const sent = await this.#deleteSent(term)
         if (rows.length > 0) this.#failedBatches = sent === 0 ? this.#failedBatches + 1 : 0
-        await this.#watch.look(ended)
+        await this.#watch.look(ended).catch(ifError('aborted'))
         if (rows.length < batchMax) await pause(table.world, this.#everyMs, ended)
       }
       await this.#deleteSent(term)
