@@ -11,19 +11,19 @@ const tripMs = 10
 const workMs = 200
 
 /** Each read and transaction takes a round trip, and is counted. */
-function far({ store, ...app }: App): App & { trips: number } {
+function far({ store, ...app }: App): App & { readonly counts: { trips: number } } {
+  const counts = { trips: 0 }
   const txn: Store['txn'] = async (request, options) => {
-    distant.trips += 1
+    counts.trips += 1
     await sleep(app.world, tripMs)
     return await store.txn(request, options)
   }
   const range: Store['range'] = async (request, options) => {
-    distant.trips += 1
+    counts.trips += 1
     await sleep(app.world, tripMs)
     return await store.range(request, options)
   }
-  const distant = { ...app, store: overriding(store, { txn, range }), trips: 0 }
-  return distant
+  return { ...app, store: overriding(store, { txn, range }), counts }
 }
 
 async function timeOf(
@@ -51,7 +51,7 @@ test('200 callers keep the 25 permits of a semaphore at work, for a few round tr
     expect(peak).toBe(25)
     expect((200 * workMs) / tookMs).toBeGreaterThan(18)
     // Each caller enters, confirms and releases. Reads are shared.
-    expect(app.trips).toBeLessThanOrEqual(4 * 200)
+    expect(app.counts.trips).toBeLessThanOrEqual(4 * 200)
   }))
 
 test('a waiter at the front gets its permit without a read, and knows who holds beside it', () =>
@@ -213,6 +213,6 @@ test.each([
     const policy = new ResilienceService(app).policy('uploads', { ...rules, timeout: '1m' })
     const tookMs = await timeOf(app, 200, () => policy.run(() => sleep(app.world, workMs)))
     expect(tookMs).toBeLessThan(10 * workMs)
-    expect(app.trips).toBeLessThan(20)
+    expect(app.counts.trips).toBeLessThan(20)
   }),
 )
