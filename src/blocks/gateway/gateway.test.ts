@@ -7,6 +7,8 @@ import { createDeferred } from '../../core/base/deferred.ts'
 import { NodeHttpProxyHost } from './adapters/http-proxy.ts'
 import { NodeLogger } from '../../world/logger.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
+import type { Span } from '../telemetry/tracing/span.ts'
+import { Tracer } from '../telemetry/tracing/tracer.ts'
 import { createGateway, type Gateway, type GatewayOptions } from './gateway.ts'
 import { GivenLiveSet, instanceOf } from './balancing/given-live-set.ts'
 
@@ -249,4 +251,19 @@ test('after a drain nothing is followed any more', async () => {
   expect(liveSet.isClosed).toBe(true)
   await expect(send(url, 'GET')).rejects.toThrow()
   await gateway.close()
+})
+
+test('the secret in a path reaches the instance, but neither a span nor the list of recent routes', async () => {
+  const kept: Span[] = []
+  const keep = (spans: readonly Span[]) => void kept.push(...spans)
+  const world = createNodeWorld({ dataFolder: '.' })
+  const tracer = new Tracer({ world, service: 'edge', instance: '1', share: 1, keep, chosen() {} })
+  tracer.start()
+  cleanups.push(() => tracer.stop())
+  const { gateway, url } = await gatewayBefore([(asked, reply) => reply.end(asked.url)])
+  const path = '/hooks/qPzLmWxKbTrVnYcHdJfGsAeU'
+  expect(await (await request(url + path)).body.text()).toBe(path)
+  await expect.poll(() => kept.length).toBe(2)
+  expect(kept.map(({ attributes }) => attributes['url.path'])).toEqual(['/hooks/***', '/hooks/***'])
+  expect(gateway.recentRoutes()[0]?.path).toBe('/hooks/***')
 })

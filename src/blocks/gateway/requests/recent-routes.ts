@@ -1,3 +1,4 @@
+import { maskedPath } from '../../../core/base/masking.ts'
 import { SlotTable } from '../../../core/base/slot-table.ts'
 import type { ExchangeEnd } from '../../../core/contracts/http.ts'
 import type { MoveCause, RouteReason } from '../balancing/gateway-policy.ts'
@@ -10,7 +11,7 @@ export interface RouteRecord {
   readonly method: string
   /** The host name that the client requested. */
   readonly host: string
-  /** The request path without the query, truncated to 128 characters. */
+  /** The request path without the query, truncated to 128 characters. Segments that look random are masked. */
   readonly path: string
   /** The client's identity, such as `user:42`. Empty if no service was chosen. */
   readonly client: string
@@ -80,5 +81,5 @@ export class RecentRoutes {
 /** Of the target of a request. */
 export function recordedPath(target: string): string {
   const query = target.indexOf('?')
-  return target.slice(0, Math.min(128, query < 0 ? target.length : query))
+  return maskedPath(target.slice(0, Math.min(256, query < 0 ? target.length : query))).slice(0, 128)
 }
