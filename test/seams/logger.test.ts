@@ -164,7 +164,8 @@ test("the world's own logger gets a final failure as an error, masked and shorte
     world: createNodeWorld({ dataFolder: '.', logger: { log } }),
   })
   bug = new RangeError(`no order at redis://:sesame@db ${'-'.repeat(500_000)}`)
-  await failJob(althing)
+  await althing.cron.schedule({ name: 'work', schedule: '@yearly', run, ...twice })
+  await althing.cron.runNow('work')
   const error: unknown = expect.stringMatching(/^no order at redis:\/\/\*\*\*@db .{1000,4000}$/)
   await waitFor(() => expect(lines).toEqual(['warn', 'error'].map((level) => ({ level, error }))))
 })
