@@ -84,7 +84,7 @@ const blocks: Record<string, Block> = {
       return async () => (await cron.history(name))[0]?.cause
     },
   relay:
-    ({ world }, run) =>
+    ({ world, raw: store }, run) =>
     async (id) => {
       // No real database runs in virtual time.
       const row = { seq: 1, tag: '', lane: '', message: '{}', failures: 0, dueMs: 0, error: '' }
@@ -98,10 +98,18 @@ const blocks: Record<string, Block> = {
           return { rows: (row.dueMs <= Number(first) ? [{ ...row }] : []) as never[], changed: 0 }
         },
       }
-      const owners = { register() {}, maySend: () => true, skipped: [] } as unknown as OutboxOwners
+      const owners = {
+        register() {},
+        lacksRelay: () => false,
+        maySend: () => true,
+        skipped: [],
+      } as unknown as OutboxOwners
       const table = new SqlTable(world, database, 'outbox')
-      const relay = new Relay(table, owners, { send: () => run(id) }, { ...retries, every: '1s' })
-      void relay.run(new AbortController().signal)
+      const relay = new Relay(
+        { store, table, owners, sink: { send: () => run(id) } },
+        { ...retries, every: '1s' },
+      )
+      void relay.run(new AbortController().signal, () => true)
       return () => failureIn(row).cause
     },
   policy:

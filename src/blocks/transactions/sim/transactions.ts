@@ -40,6 +40,8 @@ class TransactionWorkload extends Workload {
     runningPrefix,
   ]
   override readonly hasWorkers = true
+  /** A process that dies leaves its report of the slow step. */
+  override readonly unrenewedMs = 45_000
   readonly counts: Record<string, number> = {}
   readonly #far = { east: new FarStore(this.stage), west: new FarStore(this.stage) }
   /** The paths of acknowledged starts, and whether a cancellation was acknowledged too. */
@@ -72,7 +74,7 @@ class TransactionWorkload extends Workload {
   }
 
   async use(user: User): Promise<void> {
-    const service = serviceOf(user)
+    const service = serviceOf(user, hurried(user.world))
     const flows = this.#flows(user, service)
     const tally = defineTally(service)
     const newsletter = defineSlowStep(service, user, this.stage)
@@ -222,8 +224,8 @@ class TransactionWorkload extends Workload {
   }
 }
 
-function serviceOf(user: User): TransactionService {
-  return new TransactionService({ ...user, world: hurried(user.world), ttl: user.configuration.ttlMs })
+function serviceOf(user: User, world = user.world): TransactionService {
+  return new TransactionService({ ...user, world, ttl: user.configuration.ttlMs })
 }
 
 export const createWorkload: CreateWorkload = (stage) => new TransactionWorkload(stage)
