@@ -132,7 +132,7 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'service-health-overwritten-by-owner',
     file: 'blocks/discovery/own-entry.ts',
-    find: 'if (found !== undefined) this.#healthByCluster = found.health',
+    find: 'if (found !== undefined && isCheckedByCluster) this.#healthByCluster = found.health',
     replace: 'if (found === undefined) this.#healthByCluster = undefined',
     source: 'two writers of one entry',
     test: 'blocks/discovery/checks.test.ts',

@@ -105,6 +105,12 @@ class ActorWorkload extends Workload {
     await service.close()
   }
 
+  /** A slow tell that begins again at the last fault needs more time than the observers get to end. */
+  override hasConverged(): boolean {
+    const calmMs = this.stage.nowMs() - 1_000 * this.stage.configuration.seconds
+    return this.#slowTell === undefined || this.counts.slowTells > 0 || calmMs > 45_000
+  }
+
   override look(): void {
     this.#check(() => this.#journals.follow())
   }
