@@ -146,7 +146,7 @@ export class CrashGuard {
     return recovery
   }
 
-  #startInherited(recovery: Recovery, letter: Letter, delivery: Delivery): Promise<unknown> | undefined {
+  async #startInherited(recovery: Recovery, letter: Letter, delivery: Delivery): Promise<void> {
     const { crashes = 0, alone } = recovery.before
     const ended = createDeferred<void>()
     const watched = endingWith(delivery, () => {
@@ -154,13 +154,13 @@ export class CrashGuard {
       ended.resolve()
     })
     const start = (): void => this.#start(letter, watched)
-    if (crashes < suspectCrashes) return void start()
+    if (crashes < suspectCrashes) return start()
     // The first crash came before there was a record.
     if (alone === letter.kv.key)
-      return void watched.failed(reject(crashReason(`this ${letter.type}`, crashes + 1, true)))
+      return watched.failed(reject(crashReason(`this ${letter.type}`, crashes + 1, true)))
     const suspects = this.#suspects
     suspects.starts = suspects.starts.then(() => this.#makeRoom(recovery, letter, ended.promise)).then(start)
-    return suspects.starts
+    await suspects.starts
   }
 
   async #makeRoom(recovery: Recovery, { kv }: Letter, ended: Promise<void>): Promise<void> {
