@@ -51,10 +51,13 @@ const kinds: Record<string, (althing: Althing, options: Options, run: () => void
     await cron.schedule({ name: 'work', every: '365d', run, ...options })
     await cron.runNow('work')
   },
-  relay({ world }, options, send) {
-    const owners = { register() {}, maySend: () => true, skipped: [] } as unknown as OutboxOwners
+  relay({ world, raw: store }, options, send) {
+    const owners = { register() {} } as unknown as OutboxOwners
     const table = new SqlTable(world, oneMessage(), 'outbox')
-    void new Relay(table, owners, { send }, options).run(new AbortController().signal)
+    void new Relay({ store, table, owners, sink: { send } }, options).run(
+      new AbortController().signal,
+      () => true,
+    )
   },
 }
 
