@@ -642,7 +642,7 @@ export class Althing {
 /** The blocks check only the store's guarantees. A store that can lose writes itself has had that check. */
 async function durableLog(log: Log, { store, accept }: BlockParts): Promise<Log> {
   const isWeaker = log.capabilities.durability === 'memory' && store.capabilities.durability !== 'memory'
-  if (!isWeaker || accept?.includes('durable') === true) return log
+  if (!isWeaker || accept?.includes('durable')) return log
   await log.close()
   const message = `the log at ${log.place} loses acknowledged messages in a crash; turn on its persistence, such as 'appendonly yes' on Redis, or accept the risk with accept: ['durable'] in open()`
   throw refusal('missing-guarantee', message, { recipe: 'topic', missing: ['durable'] })
