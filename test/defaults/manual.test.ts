@@ -10,8 +10,8 @@ const sources: Record<string, readonly (string | number | undefined)[]> = {
   job: [
     'QueueOptions.attempts',
     headerFrom({ id: 'a' }, 0).uniqueUntilMs,
-    'QueueOptions.results.max',
     'QueueOptions.keepFor',
+    'QueueOptions.results.max',
   ],
   'BullMQ job': ['DefaultJobOptions.removeOnComplete'],
   // The pinned `attempts` only say when a run shows as parked.
@@ -41,19 +41,14 @@ const sources: Record<string, readonly (string | number | undefined)[]> = {
     'PostgresStoreOptions.maxConnections',
   ],
   'queue worker': ['ProcessOptions.concurrency', 'JobBatchOptions.size'],
-  'workflow worker': ['StepOptions.timeout', 'WorkflowTokenOptions.timeout', 'WorkflowOptions.concurrency'],
-  'actor host': [
-    'ActorsOptions.timeout',
-    'ActorHostOptions.idle',
-    'ActorHostOptions.maxAwake',
-    'ActorsOptions.partitions',
-  ],
+  'workflow worker': ['WorkflowTokenOptions.timeout', 'WorkflowOptions.concurrency'],
+  'actor host': ['ActorHostOptions.idle', 'ActorHostOptions.maxAwake', 'ActorsOptions.partitions'],
   schedule: ['ScheduleOptions.startWithin'],
   cache: ['CacheOptions.loadWait', 'CacheOptions.maxStale', 'CacheOptions.missTtl'],
   lock: ['AcquireAllOptions.ttl', 'AcquireAllOptions.waitTimeout in locks', 'LockServiceOptions.maxWaiters'],
   election: ['CampaignOptions.ttl'],
   registration: ['RegisterOptions.ttl'],
-  topic: ['ConsumeOptions.handOverTimeout', 'TopicOptions.partitions'],
+  topic: ['TopicOptions.partitions'],
   shutdown: ['ShutdownOptions.grace'],
 }
 

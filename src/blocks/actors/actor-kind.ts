@@ -126,11 +126,11 @@ export class ActorKind {
 
   /** How long a caller waits by default. */
   get callMs(): number {
-    return actorDefaults.callMs + (this.#options.timeout ?? 0)
+    return this.hasTimeout ? actorDefaults.callMs + this.timeoutMs : actorDefaults.callMs
   }
 
   get maxCallMs(): number {
-    return Math.max(60_000, 10 * (this.#options.timeout ?? 0))
+    return this.hasTimeout ? Math.max(60_000, 10 * this.timeoutMs) : 60_000
   }
 
   get keepKeysMs(): number {

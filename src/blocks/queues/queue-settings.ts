@@ -77,6 +77,9 @@ export interface QueueSettings extends QueueLimits {
 
 export const settingNames = ['concurrency', 'rate', 'perKey', 'attempts', 'backoff', 'results'] as const
 const maxCount = 1_000_000
+const defaultKeepMs = 3_600_000
+/** Without `results.max`, this many are kept however large they are. */
+const minResults = 1_000
 
 /** Checked, with the defaults. Throws `invalid-argument`. */
 export function queueSettings(options: QueueSettingsOptions = {}): QueueSettings {
@@ -110,8 +113,12 @@ export function statedSettings(options: QueueSettingsOptions): StatedSettings {
 }
 
 export function settingsFrom(stated: StatedSettings): QueueSettings {
-  const { attempts = patientRetries.attempts, backoff = backoffFrom(), keepFor: forMs = 3_600_000 } = stated
-  const results = { forMs, most: stated['results.max'] ?? 1_000, data: stated['results.data'] }
+  const {
+    attempts = patientRetries.attempts,
+    backoff = backoffFrom(),
+    keepFor: forMs = defaultKeepMs,
+  } = stated
+  const results = { forMs, most: stated['results.max'] ?? minResults, data: stated['results.data'] }
   return { ...limitsFrom(stated), attempts, backoff, results }
 }
 

@@ -79,7 +79,9 @@ export interface WorkerOptions<Payload> {
   readonly batches?: Pick<JobBatches<Payload>, 'control' | 'setConcurrency' | 'drain'>
   /** Data are read in its form. */
   readonly type: MessageType<Payload> | undefined
+  /** Checks each job before its handler runs. */
   readonly schema: StandardSchema<Payload> | undefined
+  /** A workflow's options, which the workers of its queue share with their own. */
   readonly coStatement?: CoStatement | undefined
 }
 
