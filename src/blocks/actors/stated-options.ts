@@ -37,7 +37,8 @@ export function statedOptions(
   const attempts = options.attempts ?? undefined
   const backoff = options.backoff ?? undefined
   const timeoutMs = timeout === undefined ? undefined : durationArgument('timeout', timeout, 1)
-  if ((timeoutMs ?? 0) > 86_400_000) throw invalidArgument('timeout', timeout, 'at most 1d')
+  if (timeoutMs !== undefined && timeoutMs > 86_400_000)
+    throw invalidArgument('timeout', timeout, 'at most 1d')
   const range =
     backoff === undefined || typeof backoff === 'object'
       ? backoff
