@@ -453,6 +453,8 @@ export class Althing {
 
   /** An invocation that only calls `work()` has not used the blocks whose housekeeping is due. */
   async #makeForUpkeep(signal: AbortSignal): Promise<void> {
+    // A role may lack these blocks, and each refused read would enter the audit log.
+    if (this.raw.hasRole === true) return
     for (const name of Object.keys(blocks) as BlockName[]) {
       const service = blocks[name]
       if (!('hasUpkeep' in service) || this.#made.has(name)) continue
