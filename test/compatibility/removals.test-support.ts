@@ -10,7 +10,7 @@ export const removals = {
     // The setting, and options that only restored a wrong result.
     gone('[cC]ompatibility|StoredWorkflows|keepDates|keepKey|failCycles'),
     /\.compatibility: was "0\.[1-6]"/,
-    /^(Transaction|TypedStore)\(setting\): is gone$|\.encode\(given\): is gone$|^AtomicValue\(context\)\.world: is gone$/,
+    /^(Transaction|TypedStore)\(setting\): was Setting,|\.encode\(given\): is gone$|^AtomicValue\(context\)\.world: is gone$/,
     // Deprecated names.
     gone('[a-z]\\w+Max|most|patience|results\\.for|retry\\.(pause|maxPause)|maxAttempts'),
     gone('(ttl|idle|timeout|(connect|reply|body|request)Timeout)Ms'),
@@ -28,7 +28,10 @@ export const removals = {
     /^(Althing\.caches\.open\(options\)|CacheOptions)\.schema\b/,
     /^Job(\.fromId)?\((queue|data)\)/,
     /\.kind: was "saga"/,
+    // Changed defaults and results.
     /^httpCacheDefaults\.loadWait: was "10s"/,
+    /^cronDefaults\.delivery: was "at-most-once"/,
+    /\.cache\.set\(\): was void,/,
   ],
   commands: [
     /^(node|join)\.options\.--(leases-max|door-(cert|key|insecure)):/,

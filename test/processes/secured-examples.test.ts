@@ -21,6 +21,7 @@ beforeAll(async () => {
 afterEach(async () => {
   vi.restoreAllMocks()
   vi.unstubAllEnvs()
+  for (const { name } of await root.streams.list()) await root.streams.remove(name)
   for (const { name } of await root.topics.list()) await root.topics.open(name).remove()
   await root.raw.txn({ then: [{ op: 'delete', key: '\u0001', end: null }] })
 })
