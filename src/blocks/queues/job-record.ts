@@ -38,6 +38,8 @@ export interface JobHeader extends MessageHeader, Ownership {
   readonly isTruncated?: true | undefined
   /** True if the data are as the caller gave them, so that no schema has converted them yet. */
   readonly isInput?: true | undefined
+  /** Identifies the schema that has accepted the data, if the sender had one. */
+  readonly checkedBy?: number | undefined
   /** Identifies the queue settings of the job's producer, which hold until the job has ended. */
   readonly statedBy?: number | undefined
   /** The `attempts` of those settings. They apply if the worker knows of no others. */

@@ -12,6 +12,7 @@ type Dependency = NonNullable<JobOptions['after']>[number]
 const maxPromised = 10_000
 const clockErrorMs = 60_000
 const promised = new WeakMap<QueueLink, Map<string, number>>()
+const adding = new WeakMap<QueueLink, Map<string, Promise<unknown>>>()
 const idOf = (job: Dependency): string => (typeof job === 'string' ? job : job.id)
 /** When the queue last deleted the record of a job that had not completed, in Unix milliseconds. */
 export const forgottenKey = ({ keys }: QueueLink): string => `${keys.prefix}forgotten`
@@ -21,6 +22,22 @@ export function notePromised(link: QueueLink, id: string): void {
   const times = promised.get(link) ?? new Map<string, number>()
   if (times.size >= maxPromised) times.clear()
   promised.set(link, times.set(id, link.world.clock.wallMs()))
+}
+
+/** A job with `after` is stored only after its own check. So a later `add` that depends on it waits for that. */
+export function afterEarlierAdds<T>(
+  link: QueueLink,
+  { id, after }: JobOptions,
+  add: () => Promise<T>,
+): Promise<T> {
+  const byId = adding.get(link) ?? new Map<string, Promise<unknown>>()
+  const earlier = [after].flat().flatMap((job) => (job && byId.get(idOf(job))) ?? [])
+  const added = earlier.length === 0 ? add() : Promise.all(earlier).then(add)
+  if (id === undefined) return added
+  const forget = () => byId.get(id) === ended && byId.delete(id)
+  const ended: Promise<unknown> = added.then(forget, forget)
+  adding.set(link, byId.set(id, ended))
+  return added
 }
 
 /** Call it when records of dead or cancelled jobs are deleted. A full store must still be able to delete them. */

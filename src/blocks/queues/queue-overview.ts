@@ -201,9 +201,9 @@ export class QueueOverview {
     const options = callOptions(given, [...selectionNames, 'state'])
     const { state = 'dead', signal, fence } = options
     checkOneOf('state', state, jobStates)
-    // No state is lost with these: a hook's dead letter is an ending that the user's own code has failed to handle.
+    // No state is lost with these: a dead letter is an ending or a cached value that the user's own code has refused.
     const isSpare =
-      state === 'completed' || (state === 'dead' && ownerOf('queue', queue)?.block === 'endings')
+      state === 'completed' || (state === 'dead' && ownerOf('queue', queue)?.block !== 'workflows')
     if (!isSpare && options.dryRun !== true) refuseOwn('queue', queue, 'purge')
     return await this.#on(queue, options, async (link) => {
       if (state === 'dead' && options.dryRun !== true) return await dropDead(link, options)
@@ -357,7 +357,8 @@ function revival(link: QueueLink, dead: StoredJob, data: unknown, delayMs: numbe
   const atMs = link.world.clock.wallMs()
   const header = replayedHeader(link, dead, delayMs)
   const body = jobBody(
-    header,
+    // New data are taken as a schema's output, whatever the old were.
+    data === undefined ? header : { ...header, isInput: undefined, checkedBy: undefined },
     data === undefined
       ? dataTextIn(dead.body)
       : dataText(checkLoss('data', data), 'data', valueDialects.internal),

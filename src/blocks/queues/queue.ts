@@ -16,7 +16,7 @@ import { limitsOf } from '../../core/contracts/store.ts'
 import { isTraced } from '../../core/contracts/tracing.ts'
 import { abortedError, keepingAlive, pause, settledWithin } from '../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
-import { isInput } from '../../core/schemas/received-data.ts'
+import { senderMarks } from '../../core/schemas/received-data.ts'
 import type { StandardSchema } from '../../core/schemas/standard-schema.ts'
 import { deleteKey, isPresent } from '../../core/block/key-operations.ts'
 import { checkedName, keySegment } from '../../core/block/names.ts'
@@ -39,7 +39,12 @@ import { assertFits, encodeRecord, jobBody, type JobHeader } from './job-record.
 import { JobResults } from './job-results.ts'
 import type { QueueLink } from './queue-link.ts'
 import { type QueueOverview, type ReplayOptions, replayNames } from './queue-overview.ts'
-import { assertDependenciesKnown, notePromised, unknownDependencies } from './known-dependencies.ts'
+import {
+  afterEarlierAdds,
+  assertDependenciesKnown,
+  notePromised,
+  unknownDependencies,
+} from './known-dependencies.ts'
 import type { OwnSettings, ProducerSettings } from './producer-settings.ts'
 import { type QueueSettingsOptions, settingNames } from './queue-settings.ts'
 import { type ReceivedJob, type ReceiveOptions, Receiver } from './receiver.ts'
@@ -153,7 +158,7 @@ export interface TypedQueue<Payload, Result> extends Queue<Payload, Result> {
 interface Encoded {
   readonly text: string
   readonly typed?: { readonly type: string; readonly version: number }
-  readonly marks: Pick<JobHeader, 'isInput' | 'statedBy' | 'queueAttempts' | 'unseenAfter'>
+  readonly marks: Pick<JobHeader, 'isInput' | 'checkedBy' | 'statedBy' | 'queueAttempts' | 'unseenAfter'>
 }
 
 export interface QueueParts {
@@ -242,10 +247,15 @@ export class Queue<Payload = unknown, Result = unknown> {
       const [job] = await this.addMany([one], { signal, timeoutMs, fence, transaction })
       return job as AddedJob<Result>
     }
+    const add = () => this.#add(data, options)
+    return await (options.after === undefined ? add() : afterEarlierAdds(this.#parts.link, options, add))
+  }
+
+  async #add(data: Payload, options: JobOptions): Promise<AddedJob<Result>> {
     const addition = this.#prepared(await this.#encoded(data), options)
     const ready = this.#ready([options], {})
     if (ready !== undefined) await ready
-    await this.#takePlaces(1, signal)
+    await this.#takePlaces(1, undefined)
     const isNew =
       (await this.#intake.add(addition)) ||
       ((await this.#freeIds([options], {})).size > 0 && (await this.#intake.add(addition)))
@@ -770,7 +780,7 @@ export class Queue<Payload = unknown, Result = unknown> {
     const checked = type !== undefined || schema === undefined ? payload : await checkedData(schema, payload)
     checkLoss('data', checked)
     const marks = {
-      isInput: (type === undefined && isInput(payload, checked)) || undefined,
+      ...(type === undefined && senderMarks(schema, payload, checked)),
       ...(own && producers.markOf(own)),
     }
     if (type === undefined) return { text: dataText(checked, 'data', valueDialects.internal), marks }

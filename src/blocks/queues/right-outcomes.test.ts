@@ -83,6 +83,33 @@ describe("a worker's schema", () => {
     }),
   )
 
+  test('does not judge again what the same schema has accepted', () =>
+    simulate(async (app) => {
+      const { clock } = app.world
+      const schema = () =>
+        z.object({ sendAt: z.number().refine((ms) => ms > clock.wallMs()), hook: z.instanceof(URL) })
+      open(app)
+        .open<unknown>('mail', { schema: schema(), attempts: 1 })
+        .process(() => 'sent')
+      const data = { sendAt: clock.wallMs() + 1_000, hook: new URL('https://example.com/') }
+      const job = await open(app).open('mail', { schema: schema() }).add(data, { delay: '2s' })
+      expect(await job.result()).toBe('sent')
+    }))
+
+  test('does not convert the corrected data of a replay', () =>
+    simulate(async (app) => {
+      const queue = open(app).open<number>('bills', { schema: z.number().transform((euros) => euros * 100) })
+      const charged: number[] = []
+      queue.process(({ data }) => (data < 200 ? refusing() : void charged.push(data)))
+      for (const sender of [queue, open(app).open<number>('bills')]) {
+        const job = await sender.add(1)
+        await failureOf(job.result())
+        await queue.replay({ id: job.id, data: 500 })
+        await queue.drained()
+      }
+      expect(charged).toEqual([500, 500])
+    }))
+
   test('converts data exactly once, whoever sent them', () =>
     simulate(async (app) => {
       const queues = open(app)
@@ -154,11 +181,15 @@ describe('after', () => {
         { data: 2, id: 'a' },
         { data: 3, after: ['a'] },
       ])
-      await Promise.all([queue.add(4, { id: 'b' }), queue.add(5, { after: ['b'] })])
+      await Promise.all([
+        queue.add(4, { id: 'b' }),
+        queue.add(5, { id: 'bb', after: ['b'] }),
+        queue.add(5, { after: ['bb'] }),
+      ])
       const writes = [await queue.writes(6, { id: 'c' }), await queue.writes(7, { after: ['c'] })]
       await app.store.txn({ then: writes.flatMap(({ then }) => then) })
       await queue.drained()
-      expect(runs).toBe(8)
+      expect(runs).toBe(9)
     }))
 })
 
@@ -201,6 +232,15 @@ test.each(['transactions/reminder', 'caches/users', 'mail/endings/audit'])(
       expect(await overview.list()).toMatchObject([{ name, delayed: 1 }])
     }),
 )
+
+test("a write-behind cache's dead letter can be dropped", () =>
+  simulate(async (app) => {
+    const queue = open(app).open('caches/users')
+    queue.process(refusing)
+    const job = await queue.add(0)
+    await failureOf(job.result())
+    expect([await queue.dropDeadLetter(job.id), await queue.deadLetters()]).toEqual([true, []])
+  }))
 
 test('a job with both delay and at waits for the later', () =>
   simulate(async (app) => {

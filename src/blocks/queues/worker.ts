@@ -483,10 +483,10 @@ export class JobWorker<Payload = unknown> {
     const { atMs, ttlMs } = delivery.header
     if (ttlMs !== undefined && clock.wallMs() > atMs + ttlMs) throw expired(ttlMs)
     const { timeoutMs, type, schema } = this.#options
-    const { isInput, debounce, after } = delivery.header
+    const { debounce, after } = delivery.header
     if (type !== undefined) delivery.data = await dataIn(delivery, type)
     else if (schema !== undefined)
-      delivery.data = acceptedData(await checkReceived(schema, delivery.data, isInput))
+      delivery.data = acceptedData(await checkReceived(schema, delivery.data, delivery.header))
     if (debounce !== undefined && after !== undefined) await markSuperseded(this.#link, after).catch(() => {})
     // Nothing may be awaited between this check and the handler.
     if (!claim.isHeld) throw retryAfter(0, 'its worker lost it before the handler began', { counts: false })

@@ -99,7 +99,7 @@ export class MessageFormat<Data> {
     const { schema } = this.#options
     const data = codec.decode(value) as Data
     const result =
-      schema && (isConverted ? checkReceived(schema, data, false) : schema['~standard'].validate(data))
+      schema && (isConverted ? checkReceived(schema, data, {}) : schema['~standard'].validate(data))
     if (result === undefined) return { data }
     const accept = (checked: Awaited<typeof result>): Soon<{ readonly data: Data }> =>
       checked.issues !== undefined && fallback !== undefined

@@ -162,3 +162,20 @@ test('an asynchronous schema checks the input of a starter without it', () =>
     expect(await plain.run('owls')).toBe('owls')
     expect((await plain.status('bad')).parked).toContain('input: is empty')
   }))
+
+test('a signal that its schema has accepted is not judged again when the run takes it', () =>
+  testWorkflow(async ({ althing: { workflows, world } }) => {
+    const due = z.number().refine((ms) => ms > world.clock.wallMs())
+    const runs = workflows.open(
+      'reminder',
+      async (workflow) => {
+        await workflow.sleep('busy', '5m')
+        return await workflow.waitFor('due')
+      },
+      { signals: { due } },
+    )
+    const dueMs = world.clock.wallMs() + 60_000
+    await runs.start(null, { id: '1' })
+    await runs.signal('1', 'due', dueMs)
+    expect(await runs.result('1')).toBe(dueMs)
+  }))

@@ -30,7 +30,7 @@ const shownIdsMax = 10
 /** The server refuses to cancel, change or delete the jobs of Althing's own queues. */
 export function isAllowed(keptBy: string | undefined, kind: QueueOrder['kind']): boolean {
   return (
-    keptBy === undefined || kind.startsWith('replay') || (keptBy === 'endings' && kind.startsWith('purge'))
+    keptBy === undefined || kind.startsWith('replay') || (keptBy !== 'workflows' && kind.startsWith('purge'))
   )
 }
 

@@ -15,7 +15,7 @@ import type { CallOptions, Store, WriteOptions } from '../../../core/contracts/s
 import { abortedError } from '../../../core/contracts/waiting.ts'
 import { checkedKey } from '../../../core/block/idempotency-key.ts'
 import { checkedData } from '../../../core/messages/types/checked-data.ts'
-import { isInput } from '../../../core/schemas/received-data.ts'
+import { senderMarks } from '../../../core/schemas/received-data.ts'
 import { inputText } from '../model/json-text.ts'
 import type { SqlDatabase } from '../sql/sql-database.ts'
 import { endText } from '../commits/ending.ts'
@@ -720,7 +720,7 @@ export class Workflow<Input = unknown, Result = unknown> {
       queue: this.#form.queue,
       name: checkedName('signal', name),
       value: inputText('value', checkLoss('value', value), valueBytesMax),
-      isInput: isInput(given, value) || undefined,
+      ...senderMarks(this.#form.signals?.get(name), given, value),
       key: key === undefined ? undefined : checkedKey('key', key),
     }
   }

@@ -12,14 +12,14 @@ export async function startWithSignal(
   runs: RunStore,
   { path, record }: RunHead,
   ended: RunHead | undefined,
-  [id, { signal, value, isInput }]: InboxEntry,
+  [id, { signal, value, isInput, checkedBy }]: InboxEntry,
 ): Promise<RunCommit> {
   const start: RunCommit =
     ended !== undefined
       ? await startAfter(runs, ended, record)
       : { expect: [{ is: 'not-open', path }], changes: [{ do: 'start', path, record, replacesEnded: true }] }
   return joined(start, {
-    changes: [{ do: 'send', path, id, signal: { signal, value, isInput, hasStarted: true } }],
+    changes: [{ do: 'send', path, id, signal: { signal, value, isInput, checkedBy, hasStarted: true } }],
   })
 }
 

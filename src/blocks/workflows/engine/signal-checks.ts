@@ -24,10 +24,7 @@ export async function checkSignal(schema: StandardSchema, entry: StoredSignal): 
   const stored = valueIn(entry.value)
   const update = entry.signal?.startsWith(updatePrefix) === true ? (stored as ReceivedUpdate) : undefined
   try {
-    const value = acceptedData(
-      await checkReceived(schema, update ? update.value : stored, entry.isInput),
-      'value',
-    )
+    const value = acceptedData(await checkReceived(schema, update ? update.value : stored, entry), 'value')
     if (entry.isInput !== true) return { value: entry.value }
     return { value: inputText('value', update ? { id: update.id, value } : value) }
   } catch (refusal) {

@@ -21,6 +21,8 @@ export interface Signal {
   readonly value: string
   /** No schema has changed the value. */
   readonly isInput?: true | undefined
+  /** Identifies the schema that has accepted it. */
+  readonly checkedBy?: number | undefined
   readonly key?: string | undefined
   /** Stored with the signal if the workflow is not running. */
   readonly start?: RunRecord
@@ -55,7 +57,7 @@ export async function sendSignal(
   options?: CallOptions,
 ): Promise<SignalOutcome | 'started'> {
   const { runs, jobs } = parts
-  const { name, key, start, value, isInput } = signal
+  const { name, key, start, value, isInput, checkedBy } = signal
   const sentId = signal.sentId ?? (key === undefined ? undefined : sentIdOf(path, name, key))
   for (let isFirst = true; ; isFirst = false) {
     const recipient = await runs.recipient(path, sentId, options)
@@ -66,7 +68,7 @@ export async function sendSignal(
     if (record === undefined && head === undefined) throw unknownRun(path)
     if (head && record?.state !== 'running' && start === undefined && !name.startsWith(updatePrefix)) {
       const isNoted = awaitsRepair(head.record) && head.record.atMs === (signal.startMs ?? head.record.atMs)
-      const late = isNoted && { id: sentId ?? jobs.newId(), signal: name, value, isInput }
+      const late = isNoted && { id: sentId ?? jobs.newId(), signal: name, value, isInput, checkedBy }
       if (late && !(await noteLateSignal(runs, head, late, options))) continue
     }
     if (record === undefined || signal.isRefused) return 'ended'
@@ -94,7 +96,7 @@ async function toOpenRun(
   signal: Signal,
   options?: CallOptions,
 ): Promise<RunCommit> {
-  const [{ path, record }, { name, value, isInput, start, untilMs }] = [run, signal]
+  const [{ path, record }, { name, value, isInput, checkedBy, start, untilMs }] = [run, signal]
   const wake = { queue: record.queue, path, id: jobs.newId(), priority: record.priority }
   await assertRoom(path, inbox, signal, options)
   const id = `signal-${wake.id}`
@@ -106,7 +108,7 @@ async function toOpenRun(
         do: 'send',
         path,
         id,
-        signal: { signal: name, value, isInput, untilMs, start: start && withoutTurn(start) },
+        signal: { signal: name, value, isInput, checkedBy, untilMs, start: start && withoutTurn(start) },
       },
     ],
     wake: { ...wake, id: jobOfSignal(id) },
@@ -132,7 +134,12 @@ async function toNewRun(
   const expect: RunCondition[] = [ended ? { is: 'unchanged', run: ended } : { is: 'not-ended', path }]
   const wake = firstWake({ jobs, world }, path, record)
   await assertRoom(path, inbox, signal, options)
-  const first = { signal: signal.name, value: signal.value, isInput: signal.isInput }
+  const first = {
+    signal: signal.name,
+    value: signal.value,
+    isInput: signal.isInput,
+    checkedBy: signal.checkedBy,
+  }
   return joined(await startWithSignal(runs, { path, record }, ended, [`signal-${wake.id}`, first]), {
     expect,
     wake,

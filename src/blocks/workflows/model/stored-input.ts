@@ -41,7 +41,7 @@ export async function rawInput(
   text: string,
 ): Promise<StoredInput & { readonly marks?: Pick<RunRecord, 'isInputRaw' | 'isInputUnchecked'> }> {
   try {
-    const value = acceptedData(await checkReceived(schema, valueIn(text), true), 'input')
+    const value = acceptedData(await checkReceived(schema, valueIn(text), { isInput: true }), 'input')
     if (isInput(valueIn(text), value)) return { value, marks: { isInputRaw: undefined } }
     const parsed = inputText('input', value, Infinity)
     // A schema that only adds or drops fields leaves the stored ones, as in every other run.

@@ -38,10 +38,14 @@ export async function repeatRefusedSignals(
   choices: ResumeChoices | undefined,
 ): Promise<void> {
   const untilMs = world.clock.wallMs() + run.record.keepMs
-  for (const { id, signal, value, isInput, isRepeated } of await refusedSignals(runs, run, choices))
+  for (const { id, signal, value, isInput, checkedBy, isRepeated } of await refusedSignals(
+    runs,
+    run,
+    choices,
+  ))
     if (isRepeated === true)
       await commitAt(runs, run, [
-        { do: 'send', path: run.path, id: `signal-${id}`, signal: { signal, value, isInput } },
+        { do: 'send', path: run.path, id: `signal-${id}`, signal: { signal, value, isInput, checkedBy } },
         { do: 'receipt', id, untilMs },
       ])
 }

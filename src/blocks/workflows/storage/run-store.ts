@@ -36,6 +36,7 @@ export interface StoredSignal {
   readonly value?: string
   /** No schema has changed the value, so the worker applies its own. */
   readonly isInput?: true | undefined
+  readonly checkedBy?: number | undefined
   /** The child did not complete. */
   readonly error?: string
   readonly cause?: StoredError | undefined
@@ -56,6 +57,7 @@ export interface LateSignal {
   readonly signal: string
   readonly value: string
   readonly isInput?: true | undefined
+  readonly checkedBy?: number | undefined
 }
 
 export interface UpdateReply {

@@ -13,9 +13,9 @@ export async function keepSignals(store: Store, { run, unread = [] }: EndRun): P
   const compare = [isPresent(keys.open + run.path)]
   let hasKept = false
   try {
-    for (const [id, { signal, value, isInput }] of unread) {
+    for (const [id, { signal, value, isInput, checkedBy }] of unread) {
       const key = keptSignalsOf(run.record).key + (id || `signal-${digestOf(signal).slice(0, 32)}`)
-      await store.txn({ compare, then: [putJson(key, { signal, value, isInput })] })
+      await store.txn({ compare, then: [putJson(key, { signal, value, isInput, checkedBy })] })
       hasKept = true
     }
   } catch (error) {
