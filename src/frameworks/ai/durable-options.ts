@@ -93,3 +93,12 @@ export function checkOptions(options: DurableOptions, tools: ToolSet = {}): void
   assertKnownOptions(modelStep, ['attempts', 'backoff', 'retryFor', 'timeout', 'silenceTimeout'])
   assertKnownOptions(toolSteps, Object.keys(tools))
 }
+
+/** Steps retry instead of the SDK, so its `maxRetries` limits their attempts. */
+export function modelStepOf(
+  { modelStep }: Pick<DurableOptions, 'modelStep'>,
+  { maxRetries }: { readonly maxRetries?: number | undefined },
+): ModelStepOptions {
+  const attempts = maxRetries === undefined ? undefined : maxRetries + 1
+  return { ...modelStep, attempts: modelStep?.attempts ?? attempts }
+}

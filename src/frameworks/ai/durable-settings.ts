@@ -10,6 +10,7 @@ import type { Turn } from './turn.ts'
 type Policy = ToolApprovalConfiguration<ToolSet, never>
 
 export interface SdkSettings extends DurableSettings {
+  readonly maxRetries?: number
   readonly prepareStep?: PrepareStepFunction<ToolSet>
   readonly prepareCall?: (call: SdkSettings) => PromiseLike<SdkSettings | undefined> | SdkSettings | undefined
   readonly telemetry?: TelemetryOptions

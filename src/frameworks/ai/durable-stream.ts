@@ -6,7 +6,7 @@ import { digestOf } from '../../core/block/digest.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
-import { checkBudget, checkOptions } from './durable-options.ts'
+import { checkBudget, checkOptions, modelStepOf } from './durable-options.ts'
 import { type SdkSettings, telemetryOf } from './durable-settings.ts'
 import { PageStream } from './page-stream.ts'
 import { PipedSettings } from './piped-settings.ts'
@@ -96,8 +96,7 @@ function durableIn(
     checkOptions(limits, settings.tools)
     const count = (callCounts.get(pass) ?? 0) + 1
     callCounts.set(pass, count)
-    const attempts = settings.maxRetries === undefined ? undefined : settings.maxRetries + 1
-    const modelStep = { ...limits.modelStep, attempts: limits.modelStep?.attempts ?? attempts }
+    const modelStep = modelStepOf(limits, settings)
     const { budget = usualBudget } = limits
     const turn = { ...limits, budget, modelStep, workflow, pass, telemetry: telemetryOf(pass, settings) }
     return new PipedSettings(turn, { ...pipe, prefix: count === 1 ? '' : `call ${count} ` }).of(

@@ -285,6 +285,22 @@ test("a turn without a page outlasts its model's outage, and a reply that the SD
     await expect(turns.result('1')).rejects.toThrow('was rolled back: No object generated')
   }))
 
+test("the SDK's maxRetries limits a model's attempts, so a fallback is reached", () =>
+  scene(async ({ althing: { workflows } }) => {
+    let calls = 0
+    const model = modelOf(() => {
+      calls++
+      throw Object.assign(new Error('overloaded'), { status: 503 })
+    })
+    const turns = workflows.open('turn', (workflow) =>
+      generateText({ ...durable(workflow, { model, maxRetries: 1 }), prompt: 'hi' }).then(
+        ({ text }) => text,
+        () => 'fallback',
+      ),
+    )
+    expect([await turns.run(undefined), calls]).toEqual(['fallback', 2])
+  }))
+
 test('a tool can be a child workflow, yield its results, or come from an MCP server', () =>
   scene(async ({ althing: { workflows } }) => {
     let served = 0

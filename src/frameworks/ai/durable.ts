@@ -2,7 +2,13 @@
 import { AISDKError, type ToolSet } from 'ai'
 import { type FunctionPass, passOf } from '../../blocks/workflows/engine/function-pass.ts'
 import type { WorkflowContext } from '../../blocks/workflows/engine/workflow-context.ts'
-import { assertWorkflow, checkOptions, type DurableOptions, type DurableSettings } from './durable-options.ts'
+import {
+  assertWorkflow,
+  checkOptions,
+  type DurableOptions,
+  type DurableSettings,
+  modelStepOf,
+} from './durable-options.ts'
 import { durableSettings, type SdkSettings, telemetryOf } from './durable-settings.ts'
 import { durableTool } from './durable-tools.ts'
 import { OnceCallbacks } from './once-callbacks.ts'
@@ -41,7 +47,15 @@ export function durable<Settings extends object, Tools extends ToolSet = {}>(
   pass?.verdicts.add(isSdkError)
   if (pass) callCounts.set(pass, (callCounts.get(pass) ?? 0) + 1)
   const callbacks = pass && new OnceCallbacks(pass, `durable ${callCounts.get(pass)} `)
-  const turn = { ...options, workflow, pass, callbacks, telemetry: pass && telemetryOf(pass, given) }
+  const modelStep = modelStepOf(options, given)
+  const turn = {
+    ...options,
+    modelStep,
+    workflow,
+    pass,
+    callbacks,
+    telemetry: pass && telemetryOf(pass, given),
+  }
   const approvals = new ToolApprovals(turn)
   const ownPolicies = new Set<unknown>()
   return durableSettings(turn, given, {
