@@ -1,10 +1,7 @@
 import { isPlainObject } from '../../core/base/any-realm.ts'
 import { errorText } from '../../core/base/error-text.ts'
+import { hiddenStateOf } from '../../core/base/hidden-state.ts'
 import { refusal } from '../../core/contracts/errors.ts'
-
-/** A use of a private field, as it is written or as compilers rewrite it. */
-const privateField = /this\.#|[cC]lassPrivateField|__privateGet/
-const hidingPrototypes = new WeakMap<object, boolean>()
 
 /** The default key of a call: its arguments as JSON. Throws `invalid-argument` if different arguments could have the same one. */
 export function keyOfArguments(...given: readonly unknown[]): string {
@@ -39,14 +36,5 @@ function hidesState(value: object): boolean {
   if (Object.getOwnPropertySymbols(value).some(isShown)) return true
   if (isPlainObject(value)) return false
   const hasOnlyHiddenFields = Object.keys(value).length === 0 && Object.getOwnPropertyNames(value).length > 0
-  return hasOnlyHiddenFields || hasPrivateFields(Object.getPrototypeOf(value))
-}
-
-function hasPrivateFields(prototype: object | null): boolean {
-  if (prototype === null) return false
-  const has =
-    hidingPrototypes.get(prototype) ??
-    (privateField.test(String(prototype.constructor)) || hasPrivateFields(Object.getPrototypeOf(prototype)))
-  hidingPrototypes.set(prototype, has)
-  return has
+  return hasOnlyHiddenFields || hiddenStateOf(value) !== 'none'
 }

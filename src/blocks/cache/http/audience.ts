@@ -8,7 +8,7 @@ const credentialName =
   /^(?:cookie|authorization)$|api-?key|(?:^|-)(?:auth|token|jwt|session|user|userid|username|tenant)(?:-|$)/
 
 export function isCredential(name: string): boolean {
-  return name !== 'user-agent' && credentialName.test(name)
+  return name !== 'user-agent' && name !== 'sec-fetch-user' && credentialName.test(name)
 }
 
 export function credentialsOf({ headers }: HttpRequest): readonly string[] {
