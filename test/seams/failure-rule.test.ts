@@ -101,8 +101,6 @@ const blocks: Record<string, Block> = {
       const owners = {
         register() {},
         lacksRelay: () => false,
-        maySend: () => true,
-        skipped: [],
       } as unknown as OutboxOwners
       const table = new SqlTable(world, database, 'outbox')
       const relay = new Relay(

@@ -52,7 +52,7 @@ const kinds: Record<string, (althing: Althing, options: Options, run: () => void
     await cron.runNow('work')
   },
   relay({ world, raw: store }, options, send) {
-    const owners = { register() {} } as unknown as OutboxOwners
+    const owners = { register() {}, lacksRelay: () => false } as unknown as OutboxOwners
     const table = new SqlTable(world, oneMessage(), 'outbox')
     void new Relay({ store, table, owners, sink: { send } }, options).run(
       new AbortController().signal,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { conflictError, mergeStated } from './stated-options.ts'
+import { conflictFinding, mergeStated } from './stated-options.ts'
 
 type Options = { attempts: number; label: string }
 
@@ -21,8 +21,7 @@ test('of two values that disagree the safer holds, or else the newer, and both a
     { attempts: Math.min },
   )
   expect(options).toEqual({ attempts: 1, label: 'new' })
-  expect(conflictError("the queue 'mails'", conflicts)).toMatchObject({
-    code: 'conflict',
-    message: expect.stringContaining('attempts is 1 in web, and 5 in worker; label is "old" in web'),
-  })
+  expect(conflictFinding("the queue 'mails'", conflicts, 'althing doctor').message).toContain(
+    'attempts is 1 in web, and 5 in worker; label is "old" in web',
+  )
 })

@@ -1,5 +1,4 @@
 // Options that several processes state for one shared thing. An omitted option says nothing, and a stated one holds for all.
-import { type AlthingError, refusal } from '../contracts/errors.ts'
 import type { StuckWork } from './stuck-work.ts'
 
 /** The options that one process has set, without defaults. Values are JSON, in one spelling: milliseconds, not `'1m'`. */
@@ -63,18 +62,8 @@ export function conflictFinding(
 ): StuckWork {
   return {
     subject: `${title} (conflict)`,
-    message: `running processes give ${title} conflicting options: ${textOf(conflicts)}`,
+    message: `running processes give ${title} conflicting options: ${conflicts.map(({ text }) => text).join('; ')}`,
     advice: 'finish the deploy, and the remaining value applies; otherwise set the option in one place',
     command,
   }
-}
-
-/** For an option that no deploy can change, such as one that stored data depend on. */
-export function conflictError(title: string, conflicts: readonly OptionConflict[]): AlthingError {
-  const message = `${title} has conflicting options: ${textOf(conflicts)}. Give the same value, or omit the option`
-  return refusal('conflict', message, { field: conflicts[0]?.option })
-}
-
-function textOf(conflicts: readonly OptionConflict[]): string {
-  return conflicts.map(({ text }) => text).join('; ')
 }
