@@ -24,7 +24,8 @@ const declarations: BlobCases = {
   },
   async 'conditions that the engine does not claim are refused, and change nothing'(scene) {
     const { blobs } = scene
-    const { etag } = await scene.put('a', 'old', { fence: { name: scene.prefix, token: 1 } })
+    const fence = blobs.raiseFence && { name: scene.prefix, token: 1 }
+    const { etag } = await scene.put('a', 'old', { fence })
     if (scene.options.capabilities.conditionalWrites) return
     const upload = await blobs.beginUpload(scene.key())
     const parts = [await blobs.putPart(upload, 1, Buffer.from('new'))]
