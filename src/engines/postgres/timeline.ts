@@ -114,10 +114,12 @@ select coalesce(current_setting('althing.timeline', true), '') as timeline, ${in
     const server = `case when pg_is_in_recovery() then 'standby' when ${marker} then ${isKnown ? currentTimeline : "''"} || ${instanceOf(this.#place)} end`
     // Null, or a cast that fails: plain SQL has no other way to raise an error.
     const guard = `('${otherServer}' || nullif(${server}, $${values.length + 1}))::int`
+    // A WITH clause that writes must stay at the top level.
+    const at = /^with \w+ as \((?:delete|insert|update) /.test(text) ? text.lastIndexOf(') select ') + 2 : 0
     return {
       text: text.startsWith('call ')
         ? `${text.slice(0, -'null)'.length)}${guard}::text)`
-        : `select * from (${text}) guarded where (select ${guard} is null)`,
+        : `${text.slice(0, at)}select * from (${text.slice(at)}) guarded where (select ${guard} is null)`,
       values: [...values, this.#server, processIdOf(client) ?? 0],
       name: name && `${name}${isKnown ? 3 : 2}`,
       types,
