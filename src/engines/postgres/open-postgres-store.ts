@@ -80,9 +80,13 @@ export async function connectPostgres(
   adapters: EngineAdapters,
   migration?: ExplicitMigration,
 ): Promise<PostgresStore> {
-  const store = await pastPooler(options, async (checked) =>
-    openOn(world, await placed(world, { ...checked, migration }), adapters),
-  )
+  const store = await pastPooler(options, async (given) => {
+    const checked = { ...given, migration }
+    const opened = checksSchemaLate(world, checked)
+      ? { ...(await poolOf(world, checked)), checked }
+      : await placed(world, checked)
+    return openOn(world, opened, adapters)
+  })
   warnOfSettings(world.logger, options)
   return store
 }
@@ -159,6 +163,7 @@ function settingUp(world: World, checked: CheckedOptions, connection: PostgresCo
   return async (client, settings) => {
     const { client: checks, ...prefetched } =
       world.isServerless === true ? await prefetchChecks(client, checked.place) : { client }
+    if (checks === client && checksSchemaLate(world, checked)) await chooseSchema(client, checked)
     const found = capabilitiesOf(await withReplication(checks, settings, checked))
     const features = await prepareSchema(world, checks, checked)
     await connection.timeline.adopt(client)
@@ -296,6 +301,11 @@ async function poolOf(
 }
 
 type Placed = Awaited<ReturnType<typeof poolOf>> & { readonly checked: CheckedOptions }
+
+/** Such a URL leaves no choice, only a refusal of a new store. So a cold start on an existing store saves the query. */
+function checksSchemaLate({ isServerless }: World, { urlSchema }: CheckedOptions): boolean {
+  return isServerless === true && urlSchema?.isOfPool === false && urlSchema.name !== 'public'
+}
 
 /** Opens the pool, and settles which schema holds the store. */
 async function placed(world: World, given: CheckedOptions): Promise<Placed> {
