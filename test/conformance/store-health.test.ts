@@ -140,7 +140,7 @@ describe.skipIf(redisUnavailable())('on Redis', () => {
     const ports = [Number(silent.address.split(':')[1]), sentinel.port]
     const sentinels = ports.map((port) => ({ host: '127.0.0.1', port }))
     const client = new Redis({ name: 'main', sentinels, lazyConnect: true })
-    const { althing } = await opened(client, { timeout: '10s' })
+    const { althing } = await opened(client, { timeout: '10s', accept })
     await althing.store.put('a', 1, { timeout: '1m' })
     expect(client.status).toBe('wait')
     silent.resume()

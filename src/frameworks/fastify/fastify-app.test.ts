@@ -29,14 +29,14 @@ test('the HTTP cache keeps the page, but not the fields that earlier hooks set f
   onTestFinished(() => app.close())
   let made = 0
   app.addHook('onRequest', async ({ headers }, reply) => {
-    if (headers['x-user'] !== undefined) reply.header('x-for', headers['x-user'])
+    if (headers['x-trace'] !== undefined) reply.header('x-for', headers['x-trace'])
   })
   app.addHook('onRequest', createHttpCache({ world: althing.world }).hook)
   app.get('/', (_, reply) => reply.header('cache-control', 'max-age=600').send({ made: ++made }))
   const url = await app.listen({ host: '127.0.0.1', port: 0 })
-  for (const user of ['ada', 'bob', null]) {
-    const answer = await fetch(url, { headers: user === null ? {} : { 'x-user': user } })
-    expect([answer.headers.get('x-for'), await answer.json()]).toEqual([user, { made: 1 }])
+  for (const trace of ['a1', 'b2', null]) {
+    const answer = await fetch(url, { headers: trace === null ? {} : { 'x-trace': trace } })
+    expect([answer.headers.get('x-for'), await answer.json()]).toEqual([trace, { made: 1 }])
   }
 })
 
