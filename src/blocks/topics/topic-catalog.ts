@@ -87,10 +87,13 @@ export class TopicCatalog {
       log.shared === undefined
         ? (listed = await log.topics(call)).find((topic) => topic.name === name)
         : await log.shared.topic(name, call)
-    const user = this.#known.has(name) ? undefined : this.#user && { ...this.#user, log, world: this.#world }
+    let found = await look()
+    // A cluster hides the topics that a role may not use, and would audit each denied read of their record.
+    const isHidden = found === undefined && wanted.create === false && this.#user?.store.hasRole === true
+    const user =
+      this.#known.has(name) || isHidden ? undefined : this.#user && { ...this.#user, log, world: this.#world }
     const isUnrecorded = user !== undefined && !(await checkRecordedLog(user, name, call)) && !user.isOwnLog
     if (isUnrecorded) await assertNothingUnmoved(user, name, look, call)
-    let found = await look()
     if (found === undefined && wanted.create !== false) {
       await log.create(newTopic(name, wanted), call).catch(async (error: unknown) => {
         // A conflict means that another program was first, or that there is no room for more partitions.
