@@ -31,7 +31,8 @@ export function afterEarlierAdds<T>(
   add: () => Promise<T>,
 ): Promise<T> {
   const byId = adding.get(link) ?? new Map<string, Promise<unknown>>()
-  const earlier = [after].flat().flatMap((job) => (job && byId.get(idOf(job))) ?? [])
+  const jobs = [after ?? []].flat()
+  const earlier = jobs.flatMap((job) => byId.get(job && idOf(job)) ?? [])
   const added = earlier.length === 0 ? add() : Promise.all(earlier).then(add)
   if (id === undefined) return added
   const forget = () => byId.get(id) === ended && byId.delete(id)
