@@ -303,7 +303,8 @@ test('what is saved later survives the process that wrote it, and is read meanwh
       isWritten = true
     })
     await eventually(app.world, () => expect(isWritten).toBe(true))
-    const reader = await opened<number>(app, { load: (key) => source.get(key) })
+    // By default, a stall of half a second makes a reader load by itself.
+    const reader = await opened<number>(app, { load: (key) => source.get(key), waitTimeout: '5s' })
     expect(await reader.get('apples')).toBe(2)
     writer.crash()
     const save = (key: string, value: number): void => {
