@@ -106,6 +106,14 @@ test("an error does not tell the client an instance's address", async () => {
   expect(JSON.stringify(gateway.recentRoutes())).toContain('ECONNREFUSED 127.0.0.1')
 })
 
+test('an error explains an address of the wrong form, without its password', async () => {
+  const liveSet = new GivenLiveSet()
+  liveSet.set([instanceOf('a', { address: 'http://ada:hunter2@127.0.0.1:8080' })])
+  const { status, body } = await get(await gatewayTo(liveSet, {}))
+  expect([status, body]).toEqual([502, expect.stringMatching(/127\.0\.0\.1:8080.*HOST:PORT/)])
+  expect(body).not.toContain('hunter2')
+})
+
 test('a user is known by a token from its first request on, HTTP and WebSocket', async () => {
   const secret = 'a secret of tokens'
   const gateway = await gatewayTo(await instances(4), { token: { secrets: [secret] } })

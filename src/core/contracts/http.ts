@@ -167,6 +167,8 @@ export interface AttemptFailure {
    * succeed.
    */
   readonly wasIdle: boolean
+  /** The instance's address is not `HOST:PORT`. */
+  readonly hasBadAddress?: boolean
   /** The gateway itself had no free file descriptor. */
   readonly isLocal?: boolean
 }

@@ -19,6 +19,7 @@ export function attemptFailure(
     message,
     canReplay,
     wasIdle,
+    ...(code === 'invalid-argument' && !wasSent && { hasBadAddress: true }),
     ...(isDescriptorShortage(error) && { isLocal: true }),
   }
 }

@@ -37,9 +37,10 @@ export function refusalAfter(
   }
   const isTimeout = failure.kind === 'timeout'
   // The system's message for a failed connection has the instance's address, which is not for clients.
+  // An address of the wrong form is shown, because no request has ever worked, and its developer is the one who asks.
   const what =
     failure.phase === 'connect'
-      ? `could not be reached (${failure.kind})`
+      ? `could not be reached (${failure.hasBadAddress ? failure.message : failure.kind})`
       : `did not reply (${failure.message})`
   return {
     status: isTimeout ? 504 : 502,
