@@ -1,13 +1,13 @@
 // The refusal of older releases on real servers.
 import { type Althing, open } from 'althing'
 import { afterAll, describe, expect, test } from 'vitest'
-import { importOf } from '../../conformance/last-release.test-support.ts'
+import { importOf, topicOf } from '../../conformance/last-release.test-support.ts'
 import { killAllChildren } from '../../processes/support/child.ts'
 import { eventually } from '../../processes/support/eventually.ts'
 import { NodeCluster } from '../../processes/support/node-cluster.ts'
 import { cachedRelease } from '../../processes/support/previous-release.ts'
 import { removeScratchFolders } from '../../processes/support/scratch-folder.ts'
-import { setUps, singleServer } from '../outside-servers.ts'
+import { setUps, singleServer, withServers } from '../outside-servers.ts'
 
 afterAll(() => killAllChildren().then(removeScratchFolders))
 
@@ -57,6 +57,80 @@ describe.for([
       await old.close()
       await serving
       expect(await labelsOf(althing)).toEqual(new Set(['new']))
+    })
+})
+
+/** Sends numbered work of each kind that needs no registration, and checks that each piece takes effect once, in order. */
+async function sendThrough(senders: readonly Althing[], althing: Althing, round: string): Promise<void> {
+  const numbers = Array.from({ length: 4 * senders.length }, (_, n) => n)
+  const jobs: number[] = []
+  const messages: number[] = []
+  const tokens: number[] = []
+  const queueOf = ({ queues }: Althing) => queues.open<number>(round, { perKey: { concurrency: 1 } })
+  const listsOf = ({ actors }: Althing) =>
+    actors.open(round, {
+      state: { items: [] as number[] },
+      methods: {
+        append: (self, n: number) => self.set('items', [...self.state.items, n]),
+        read: (self) => self.state.items,
+      },
+    })
+  await using _worker = queueOf(althing).process(({ data }) => void jobs.push(data))
+  const lists = listsOf(althing)
+  await lists.host()
+  const clients = senders.map((each) => ({
+    queue: queueOf(each),
+    lists: listsOf(each),
+    topic: topicOf(each, round),
+    locks: each.locks,
+  }))
+  for (const n of numbers) {
+    const client = clients[n % clients.length] as (typeof clients)[number]
+    await client.queue.add(n, { key: 'ada' })
+    await client.lists.call('ada', 'append', n)
+    await client.topic.publish(n, { key: 'ada' })
+    await using lock = await client.locks.acquire(round)
+    tokens.push(lock.token)
+  }
+  await queueOf(althing).drained()
+  for await (const { data } of althing.topics.open<number>(round).read({ until: 'end' })) messages.push(data)
+  const calls = await lists.call('ada', 'read', undefined)
+  expect({ jobs, calls, messages }).toEqual({ jobs: numbers, calls: numbers, messages: numbers })
+  expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b))
+}
+
+// These releases speak the same protocols as the previous one, so nothing can tell their nodes and senders from its own.
+describe.for([
+  { version: '0.6.0', commit: '9cfd5c5f' },
+  { version: '0.5.0', commit: '3928da52' },
+  { version: '0.4.0', commit: '5f4eb5b7' },
+])('forgotten processes of $version lose, double and reorder nothing', ({ commit }) => {
+  test('nodes and senders in a cluster', { tags: 'long' }, async (context) => {
+    const release = await cachedRelease(commit)
+    if ('missing' in release) return context.skip(release.missing)
+    const older = await importOf(commit, context)
+    const cluster = await NodeCluster.startInsecure(3, { script: release.command })
+    context.onTestFinished(() => cluster.stop())
+    for (const member of cluster.members) {
+      await member.stop()
+      member.start()
+      await member.ready()
+      await using old = await older.open(cluster.url, { timeout: '1m' })
+      await using althing = await open(cluster.url, { timeout: '1m' })
+      await sendThrough([old, althing], althing, `after-${member.id}`)
+    }
+  })
+
+  for (const [name, { store, log }] of Object.entries(setUps))
+    test(`senders on ${name}`, { tags: 'long' }, async (context) => {
+      const missing = store.missing ?? log?.missing
+      if (missing !== undefined) return context.skip(missing)
+      const older = await importOf(commit, context)
+      await withServers({ store, ...(log && { log }) }, async ({ store: { url } }, options) => {
+        await using old = await older.open(url, options)
+        await using althing = await open(url, options)
+        await sendThrough([old, althing], althing, 'orders')
+      })
     })
 })
 
