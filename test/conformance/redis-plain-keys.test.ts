@@ -127,7 +127,25 @@ describe.skipIf(redisUnavailable() !== undefined)('plain keys on Redis', () => {
     expect([await shown(), await server.command('pttl', '{althing}:c/c/k')]).toEqual([1, -1])
     await level.settle('k', entry(1), 'first')
     expect(await server.command('pttl', '{althing}:c/c/k')).toBeGreaterThan(0)
-    expect(await server.command('keys', '*:w/*')).toEqual([])
+    expect(await server.command('keys', '*:[wu]/*')).toEqual([])
+  })
+
+  test('read a stored stamp, and the stored mark of an unsaved value', async () => {
+    const { keys, level } = await started()
+    await keys.write(0, [
+      { op: 'put', key: 'c/c/k', value: 'mk0a8000,255s0.0123456789ab, "stored"', ttlMs: hourMs },
+      { op: 'put', key: 'u/c/other', value: 'first', ttlMs: hourMs },
+    ])
+    expect((await level.read('k')).found).toMatchObject({
+      value: 'stored',
+      ttlMs: hourMs,
+      stamp: '0123456789ab',
+    })
+    const claim = await level.claimLoad('other', 0)
+    expect(claim).toMatchObject({ unsavedJob: 'first' })
+    if ('token' in claim) await level.giveUp(claim)
+    await level.settle('other', entry(1), 'first')
+    expect(await keys.get(0, 'u/c/other')).toBeUndefined()
   })
 
   test('show write-behind values in the order of their jobs, and no saved one as pending', async () => {

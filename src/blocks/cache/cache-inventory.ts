@@ -13,6 +13,7 @@ export const cacheInventory: BlockData = {
     { prefix: '/althing/caches/changes', lifetime: 'durable' },
     { prefix: '/althing/caches/entries/', lifetime: 'expiring', decode: recordIn },
     { prefix: '/althing/caches/tags/', lifetime: 'expiring' },
+    { prefix: '/althing/caches/unsaved/', lifetime: 'durable' },
     { prefix: '/althing/caches/loads/', lifetime: 'process' },
     { prefix: '/althing/caches/reports/', lifetime: 'process' },
   ],

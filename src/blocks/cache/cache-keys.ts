@@ -39,6 +39,11 @@ export class CacheKeys {
     return this.loads.key + segmentOf(key)
   }
 
+  /** Its value is the job of the key's latest write-behind value, until that is saved. Invalidations leave it alone. */
+  unsaved(key: string): ByteString {
+    return `${root}unsaved/${this.#name}${segmentOf(key)}`
+  }
+
   /** The entries with a tag: each value is the entry's key as its user gave it. */
   tag(tag: string): KeySpan {
     return prefixRange(`${this.tags.key}${keySegment('tag', tag)}/`)
@@ -62,6 +67,8 @@ export function segmentOf(key: string): string {
 export interface CacheChange {
   readonly cache: string
   readonly keys?: readonly string[]
+  /** The keys have write-behind values that the source lacks. */
+  readonly unsaved?: true | undefined
   /** Every load that began before is outdated. */
   readonly loads?: true
   readonly all?: true

@@ -166,6 +166,36 @@ test.for([false, true])(
     }),
 )
 
+test.for(['before', 'after'])('a reader that opens %s a write-behind waits out a stall', (when) =>
+  simulate(async (app, bed) => {
+    const early = when === 'before' ? opened(app, { load: () => 4 }) : undefined
+    await sleep(app.world, 1_000)
+    await opened<number>(app, { save: () => new Promise(() => {}), behind: true }).set('tea', 6)
+    const reader = early ?? opened(app, { load: () => 4 })
+    await sleep(app.world, 1_000)
+    app.world.timers.after(2_000, bed.isolate('app'))
+    expect(await Promise.all([reader.get('tea'), opened(app, { load: () => 4 }).get('tea')])).toEqual([6, 6])
+  }),
+)
+
+test('without the store, a key that is known to be unsaved fails, and other keys load', () =>
+  simulate(async (app, bed) => {
+    const save = (key: string) => (key === 'tea' ? new Promise(() => {}) : undefined)
+    const [writer, reader] = [
+      opened(app, { load: () => 4, save, behind: true }),
+      opened(app, { load: () => 4 }),
+    ]
+    await sleep(app.world, 1_000)
+    for (const key of ['tea', 'coffee']) await writer.set(key, 6)
+    await sleep(app.world, 2_000)
+    bed.isolate('app')
+    await sleep(app.world, 10_000)
+    for (const prices of [writer, reader]) {
+      await expect(prices.get('tea')).rejects.toMatchObject({ code: 'unavailable' })
+      expect([await prices.get('coffee'), await prices.get('milk')]).toEqual([4, 4])
+    }
+  }))
+
 test('writes that need the store still fail', () =>
   simulate(async (app, bed) => {
     const through = opened<number>(app, { save: () => {} })

@@ -17,6 +17,7 @@ import { PlainChanges, storeChanges } from './change-sources.ts'
 import { PlainEntries } from './plain-entries.ts'
 import { SharedEntries, type SharedLevel } from './shared-entries.ts'
 import { TwoLevelCache } from './two-level-cache.ts'
+import { UnsavedWrites } from './unsaved-writes.ts'
 import { WriteBehind } from './write-behind.ts'
 
 /** The guarantees that this block requires of the engine. */
@@ -79,9 +80,10 @@ export class CacheService extends Service {
       other.name === name && (other.wrapped.call ?? call) !== call
     // Two functions may have the same code, such as bound methods. Then only a random stamp keeps them apart.
     const saltFor = (call: object) => ([...this.#open].some(isRival(call)) ? randomId(world) : '')
+    const unsaved = new UnsavedWrites(parts, name)
     const cache = new TwoLevelCache<Value>(
       name,
-      { world, health: healthOf(store), feed: this.#feed, shared, openBehind, leave, saltFor },
+      { world, health: healthOf(store), feed: this.#feed, shared, unsaved, openBehind, leave, saltFor },
       options,
     )
     this.#open.add(cache as unknown as TwoLevelCache<unknown>)

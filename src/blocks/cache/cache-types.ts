@@ -84,7 +84,7 @@ export interface CacheOptions<Value> {
   readonly graceFor?: Duration
   /**
    * How long a caller waits for the shared level before it loads the value itself. The default wait ends
-   * after 5 s, or once the store has answered nothing for half a second.
+   * after 5 s, or once the store has answered nothing for half a second, unless a process writes behind.
    */
   readonly waitTimeout?: Duration
   /**

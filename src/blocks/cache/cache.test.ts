@@ -303,8 +303,7 @@ test('what is saved later survives the process that wrote it, and is read meanwh
       isWritten = true
     })
     await eventually(app.world, () => expect(isWritten).toBe(true))
-    // By default, a stall of half a second makes a reader load by itself.
-    const reader = await opened<number>(app, { load: (key) => source.get(key), waitTimeout: '5s' })
+    const reader = await opened<number>(app, { load: (key) => source.get(key) })
     expect(await reader.get('apples')).toBe(2)
     writer.crash()
     const save = (key: string, value: number): void => {
@@ -319,6 +318,46 @@ test('what is saved later survives the process that wrote it, and is read meanwh
       expect(entry?.lease).not.toBe(0)
     })
     expect(await stock.get('apples')).toBe(2)
+  }))
+
+test('no invalidation of an unsaved value shows the old one of the source', () =>
+  withBed(async (app) => {
+    const source = new Map([['apples', 1]])
+    const mayEnd = createDeferred<void>()
+    const load = (key: string) => source.get(key)
+    const save = (key: string, value: number) => mayEnd.promise.then(() => source.set(key, value))
+    const stock = await opened<number>(app, { load, save, behind: true })
+    const reader = await opened<number>(app, { load, memory: false })
+    for (const [value, invalidate] of [
+      [2, () => stock.delete('apples')],
+      [3, () => stock.invalidateTag('fruit')],
+      [4, () => reader.clear()],
+    ] as const) {
+      await stock.set('apples', value, { tags: ['fruit'] })
+      await invalidate()
+      expect([await reader.get('apples'), await stock.get('apples')]).toEqual([value, value])
+    }
+    mayEnd.resolve()
+    await eventually(app.world, () => expect(source.get('apples')).toBe(4))
+    // The invalidation still counts once the value is saved.
+    source.set('apples', 5)
+    await eventually(app.world, async () => expect(await reader.get('apples')).toBe(5))
+    expect(await keysUnder(app.store, '/althing/caches/unsaved/')).toEqual([])
+  }))
+
+test('reads a stored entry with a stamp, and a stored mark whose job has ended', () =>
+  simulate(async (app) => {
+    const put = (key: string, text: string) =>
+      app.store.txn({ then: [{ op: 'put', key: `/althing/caches/${key}`, value: Buffer.from(text) }] })
+    await put(
+      'entries/users/%5B7%5D',
+      '{"value":"stored","writtenAtMs":1,"ttlMs":9000000000000,"stamp":"0123456789ab"}',
+    )
+    await put('unsaved/users/ada', '019b8f0e-5c00-7000-8000-000000000000')
+    const users = await opened<string>(app, { load: () => 'loaded' })
+    expect([await users.get('[7]'), await users.get('ada')]).toEqual(['stored', 'loaded'])
+    expect(await users.wrap((id: number) => `user ${id}`)(7)).toBe('user 7')
+    expect(await keysUnder(app.store, '/althing/caches/unsaved/')).toEqual([])
   }))
 
 test("a process gets the results of its own function from others, and not another function's", () =>

@@ -5,7 +5,7 @@ import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { LazySignal } from '../../core/base/lazy-signal.ts'
 import { maskedPath } from '../../core/base/masking.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
-import { isAlthingError } from '../../core/contracts/errors.ts'
+import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { isAbortOf, logUserError } from '../../core/contracts/log-user-error.ts'
 import { asStored, valueDialects } from '../../core/contracts/values.ts'
 import { settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
@@ -19,6 +19,7 @@ import type { LocalEntries, LocalEntry } from './local-entries.ts'
 import type { KeyClaim, NewEntry, SharedLevel } from './shared-entries.ts'
 import type { FoundEntry, Reading } from './stored-entries.ts'
 import type { StoreWait } from './store-wait.ts'
+import type { UnsavedWrites } from './unsaved-writes.ts'
 import type { UnsentInvalidations } from './unsent-invalidations.ts'
 import type { WrappedFunction } from './wrapped-function.ts'
 
@@ -39,6 +40,7 @@ export interface FlightParts<Value> {
   readonly shared: SharedLevel<Value>
   readonly local: LocalEntries<Value>
   readonly unsent: UnsentInvalidations
+  readonly unsaved: UnsavedWrites
   readonly wait: StoreWait
   readonly wrapped: WrappedFunction
   readonly counts: Record<'loads' | 'loadsAlone' | 'loadsFailed', number>
@@ -173,12 +175,28 @@ export class Flight<Value> {
     // Refuses a bad key, as the shared level would.
     if (skipsShared) segmentOf(key)
     const looked = skipsShared ? {} : await this.#look()
-    return 'from' in looked ? looked : await this.#load(looked)
+    if ('from' in looked) return looked
+    const unsaved =
+      looked.claim?.unsavedJob && (await this.#unsavedEntry(looked.claim, looked.claim.unsavedJob))
+    return await this.#load(looked, unsaved ? () => unsaved.value as Value : this.#request.load)
+  }
+
+  /** An invalidation has removed a write-behind value, which its job may still have. */
+  async #unsavedEntry(claim: KeyClaim, job: string): Promise<NewEntry | undefined> {
+    const { shared, unsaved } = this.#parts
+    try {
+      const entry = await unsaved.entryOf(job, { signal: this.#ending.signal })
+      if (entry === undefined) await shared.unmark(claim.key, job)
+      return entry
+    } catch (error) {
+      await this.#giveUp(claim)
+      throw error
+    }
   }
 
   /** Until there is a value, or it is ours to load. */
   async #look(): Promise<Fetched<Value> | Loading<Value>> {
-    const { world, settings, feed, shared, local, wrapped } = this.#parts
+    const { world, settings, feed, shared, local, wrapped, unsaved } = this.#parts
     const { key, isRefresh } = this.#request
     let endMs = this.#startedMs + settings.waitTimeoutMs
     const backoff = new Backoff(world.random, looks)
@@ -207,6 +225,7 @@ export class Flight<Value> {
         const isOutdated: boolean = reading.revision < this.#changedInLookAt
         canClaim = this.#canLoad && !isOutdated
         if (isOutdated) continue
+        unsaved.note(key, found?.isUnsaved === true)
         const served = former && this.#served(former)
         if (served !== undefined) return served
         if (!this.#canLoad || (isTaken && isRefresh)) return { value: undefined, from: 'nowhere' }
@@ -290,10 +309,19 @@ export class Flight<Value> {
     if (signal.aborted) throw signal.reason
   }
 
-  async #load({ claim, former }: Loading<Value>): Promise<Fetched<Value>> {
-    const { world, settings, counts, wrapped } = this.#parts
-    const { key, load, isRefresh } = this.#request
+  async #load(
+    { claim, former }: Loading<Value>,
+    load: FlightRequest<Value>['load'],
+  ): Promise<Fetched<Value>> {
+    const { name, world, settings, counts, wrapped, unsaved } = this.#parts
+    const { key, isRefresh } = this.#request
     if (load === undefined || (isRefresh && claim === undefined)) return { value: undefined, from: 'nowhere' }
+    if (claim === undefined && unsaved.keys.has(key))
+      throw refusal(
+        'unavailable',
+        `the store does not answer, and holds an unsaved value of the cache "${name}"`,
+        { key },
+      )
     let keep = this.#request.keep
     const startedMs = this.#nowMs()
     const { signal } = this.#ending

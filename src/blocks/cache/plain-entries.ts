@@ -2,7 +2,7 @@ import { detached } from '../../core/base/async-context.ts'
 import { parseExactJson } from '../../core/base/exact-json.ts'
 import { asAlthingError, isAlthingError, refusal, withOutcome } from '../../core/contracts/errors.ts'
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
-import type { PlainKeys, PlainReply, PlainStep } from '../../core/contracts/plain-keys.ts'
+import type { PlainKeys, PlainReply, PlainStep, PlainValue } from '../../core/contracts/plain-keys.ts'
 import { type CallOptions, storeLimits, type WriteOptions } from '../../core/contracts/store.ts'
 import { storedJson, valueDialects } from '../../core/contracts/values.ts'
 import { abortedError } from '../../core/contracts/waiting.ts'
@@ -32,6 +32,7 @@ type Parts = Pick<SharedEntriesParts, 'store' | 'world' | 'claimTtlMs'>
  *     l/CACHE/KEY   the claim to load or write it
  *     l/CACHE       the set of claimed keys
  *     t/CACHE/TAG   the set of keys with the tag
+ *     u/CACHE/KEY   the job of the latest write-behind value, until that is saved
  *     w/CACHE/JOB   the ticket to show the value of a write-behind job
  *
  * Any of them may be evicted. So a claim or a tagged entry counts only while its sets list it.
@@ -73,31 +74,38 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
     const dot = ttl.indexOf('.')
     const stamp = dot < 0 ? undefined : ttl.slice(dot + 1)
     return {
-      found: { value, revision, ageMs, ttlMs: Number.parseInt(ttl, 36), stamp },
+      found: { value, revision, ageMs, ttlMs: Number.parseInt(ttl, 36), stamp, isUnsaved: !!job },
       revision,
       isTaken: false,
       job,
     }
   }
 
-  async claimLoad(key: string, seen: number, call?: WriteOptions): Promise<KeyClaim | Reading<Value>> {
-    const claim = await this.#claim(
-      key,
-      'load',
-      0,
-      [{ op: 'expect', key: this.#entry(key), revision: seen }],
-      call,
-    ).catch((error: unknown) => {
+  /** `mark`: the key's mark of an unsaved value, which the first try expects to be absent. */
+  async claimLoad(
+    key: string,
+    seen: number,
+    call?: WriteOptions,
+    mark?: PlainValue,
+  ): Promise<KeyClaim | Reading<Value>> {
+    const unchanged: PlainStep[] = [
+      { op: 'expect', key: this.#entry(key), revision: seen },
+      { op: 'expect', key: this.#mark(key), revision: mark?.revision ?? 0 },
+    ]
+    const claim = await this.#claim(key, 'load', 0, unchanged, call).catch((error: unknown) => {
       // A full server refuses claims, and still serves reads.
       this.#missesInARow = 0
       throw error
     })
     if (claim !== undefined) {
       if (seen === 0) this.#missesInARow++
-      return claim
+      return Object.assign(claim, { unsavedJob: mark?.value })
     }
     const reading = await this.read(key, call)
-    return { ...reading, isTaken: reading.revision === seen }
+    if (reading.revision !== seen) return reading
+    const newest = await this.#keys.get(this.#keys.partitionOf(key), this.#mark(key), call)
+    if (newest?.revision === mark?.revision) return { ...reading, isTaken: true }
+    return await this.claimLoad(key, seen, call, newest)
   }
 
   async claimWrite(key: string, call?: WriteOptions): Promise<KeyClaim | undefined> {
@@ -160,6 +168,7 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
     try {
       order = (await writeTxn(this.#parts.store, { compare: job.compare, then: job.then }, call)).revision
       const puts = this.#puts(key, pending, `${encodeURIComponent(job.id)}:${order}`)
+      puts.push({ op: 'put', key: this.#mark(key), value: job.id, ttlMs: this.#pinned(pendingMs) })
       for (let steps: PlainStep[] = [{ op: 'expect', key: ticket, revision: issued }, ...puts]; ; ) {
         const { revision, job: other = '' } = await this.read(key, unfenced)
         const isOvertaken = revision > issued && Number(other.split(':')[1]) > order
@@ -187,9 +196,21 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
       ]
       // The entry of another job stays: that write is on its way.
       if (pending === '') steps.push(...this.#deletes(key))
-      else if (pending.split(':')[0] === encodeURIComponent(job)) steps.push(...this.#puts(key, entry))
+      else if (pending.split(':')[0] === encodeURIComponent(job))
+        steps.push(...this.#puts(key, entry), { op: 'delete', key: this.#mark(key) })
+      if (pending === '') await this.unmark(key, job)
       if (await this.#write(key, steps)) return
     }
+  }
+
+  async unmark(key: string, job: string): Promise<void> {
+    const mark = this.#mark(key)
+    const { value, revision = 0 } = (await this.#keys.get(this.#keys.partitionOf(key), mark)) ?? {}
+    if (value === job)
+      await this.#write(key, [
+        { op: 'expect', key: mark, revision },
+        { op: 'delete', key: mark },
+      ])
   }
 
   async delete(key: string, call?: WriteOptions): Promise<{ revision: number; deleted: number }> {
@@ -385,7 +406,7 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
         ttlMs: job === '' ? ttlMs : this.#pinned(ttlMs),
       },
       { op: 'delete', key: this.#load(key) },
-      this.#changed({ keys: [key] }),
+      this.#changed({ keys: [key], unsaved: job ? true : undefined }),
       ...tags.map((tag): PlainStep => ({ op: 'addMember', key: this.#tag(tag), value: key, ttlMs })),
     ]
   }
@@ -417,6 +438,10 @@ export class PlainEntries<Value> implements SharedLevel<Value> {
 
   #load(key: string): string {
     return `${this.#claims}/${segmentOf(key)}`
+  }
+
+  #mark(key: string): string {
+    return `u/${this.#segment}/${segmentOf(key)}`
   }
 
   #ticket(job: string): string {

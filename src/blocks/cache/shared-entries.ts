@@ -1,7 +1,7 @@
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
 import type { WriteOptions, Compare, LeaseId, Operation, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { writtenAt } from '../../core/block/key-operations.ts'
+import { deleteKey, writtenAt } from '../../core/block/key-operations.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import type { JobWrites } from '../queues/queue.ts'
@@ -18,6 +18,8 @@ export interface KeyClaim {
   /** Of the shared level, when the claim was made. */
   readonly revision: number
   readonly lease: Pick<KeptLease, 'isValid'>
+  /** Of a load: the write-behind job whose value the source may lack. */
+  readonly unsavedJob?: string | undefined
 }
 
 interface LeasedClaim extends KeyClaim {
@@ -71,7 +73,10 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
         this.#parts.store,
         {
           compare: [writtenAt(entry, seen), writtenAt(load, 0)],
-          then: [{ op: 'put', key: load, value: bytesFromText('load'), lease: lease.id }],
+          then: [
+            { op: 'range', key: this.keys.unsaved(key) },
+            { op: 'put', key: load, value: bytesFromText('load'), lease: lease.id },
+          ],
           else: [
             { op: 'range', key: entry },
             { op: 'range', key: load, keysOnly: true },
@@ -79,9 +84,10 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
         },
         call,
       )
-      if (succeeded) return { key, token: revision, revision, lease }
-      const [found, taken] = replies.map((reply) => (reply.op === 'range' ? reply.kvs[0] : undefined))
-      return { found: this.found(found), revision, isTaken: taken !== undefined }
+      const [first, taken] = replies.map((reply) => (reply.op === 'range' ? reply.kvs[0] : undefined))
+      if (succeeded)
+        return { key, token: revision, revision, lease, unsavedJob: first && textFromBytes(first.value) }
+      return { found: this.found(first), revision, isTaken: taken !== undefined }
     })
   }
 
@@ -149,7 +155,8 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
   /** Together with the job that is to write it to the source. */
   async putPending(key: string, entry: NewEntry, job: JobWrites, call?: WriteOptions): Promise<number> {
     const then = this.#writes(key, { ...entry, ttlMs: pendingMs }, 0, job.id)
-    const request = { compare: job.compare, then: [...then, ...job.then] }
+    const mark = { op: 'put', key: this.keys.unsaved(key), value: bytesFromText(job.id) } as const
+    const request = { compare: job.compare, then: [...then, mark, ...job.then] }
     return (await writeTxn(this.#parts.store, request, call)).revision
   }
 
@@ -159,11 +166,22 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
       const { kvs } = await this.#parts.store.range({ key: this.keys.entry(key) })
       const [kv] = kvs
       const pending = kv && storedEntry(kv.value).job
-      if (kv === undefined || pending === undefined) return void (await this.delete(key))
+      if (kv === undefined || pending === undefined) {
+        await this.unmark(key, job)
+        return void (await this.delete(key))
+      }
       // A later write is on its way.
       if (pending !== job) return
-      if ((await this.#put(key, entry, [writtenAt(kv.key, kv.modRevision)])) !== undefined) return
+      const [compare, unmark] = [writtenAt(kv.key, kv.modRevision), deleteKey(this.keys.unsaved(key))]
+      if ((await this.#put(key, entry, [compare], undefined, [unmark])) !== undefined) return
     }
+  }
+
+  /** Lets loads of the key go to the source again, unless a later job has marked it. */
+  async unmark(key: string, job: string): Promise<void> {
+    const mark = this.keys.unsaved(key)
+    const isOwn = { target: 'value', key: mark, op: '=', value: bytesFromText(job) } as const
+    await this.#parts.store.txn({ compare: [isOwn], then: [deleteKey(mark)] })
   }
 
   async #put(
@@ -171,10 +189,11 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
     entry: NewEntry,
     compare: readonly Compare[],
     call?: WriteOptions,
+    also: readonly Operation[] = [],
   ): Promise<number | undefined> {
     const { ttlMs, extraMs, tags } = entry
     return await this.#parts.leases.write(ttlMs + extraMs, 1 + tags.length, async (lease) => {
-      const then = this.#writes(key, entry, lease)
+      const then = [...this.#writes(key, entry, lease), ...also]
       const { succeeded, revision } = await writeTxn(this.#parts.store, { compare, then }, call)
       return succeeded ? revision : undefined
     })
@@ -191,7 +210,7 @@ export class SharedEntries<Value> extends StoredEntries<Value> {
     const then: Operation[] = [
       { op: 'put', key: this.keys.entry(key), value: plainCodec.encode(stored), lease },
       { op: 'delete', key: this.keys.load(key) },
-      this.changed({ keys: [key] }),
+      this.changed({ keys: [key], unsaved: job ? true : undefined }),
     ]
     for (const tag of new Set(tags))
       then.push({ op: 'put', key: this.keys.tagged(tag, key), value: bytesFromText(key), lease })

@@ -3,26 +3,29 @@ import { refusal } from '../../core/contracts/errors.ts'
 import type { HealthView } from '../../core/contracts/store-health.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { ChangeFeed } from './change-feed.ts'
+import type { UnsavedWrites } from './unsaved-writes.ts'
 
 /** A broken subscription is the first sign of a dead server. Until the client finds it slow, reads wait only briefly. */
 const broken = { forMs: 2_000, waitMs: 50 }
 const awayError = (): Error => refusal('unavailable', 'the store does not answer')
 
-/** Ends a cache's wait for the shared level as soon as the client finds the store slow. */
+/** Ends a cache's wait for the shared level as soon as the client finds the store slow, or down if the source may be behind. */
 export class StoreWait {
   readonly #world: World
   readonly #health: HealthView | undefined
   readonly #feed: ChangeFeed
+  readonly #unsaved: UnsavedWrites
 
   /** Without `health`, calls wait for their own timeouts. */
-  constructor(world: World, health: HealthView | undefined, feed: ChangeFeed) {
+  constructor(world: World, health: HealthView | undefined, feed: ChangeFeed, unsaved: UnsavedWrites) {
     this.#world = world
     this.#health = health
     this.#feed = feed
+    this.#unsaved = unsaved
   }
 
   get isAway(): boolean {
-    return this.#health?.state === 'slow' || this.#health?.state === 'down'
+    return this.#health?.state === 'down' || (this.#health?.state === 'slow' && !this.#unsaved.mayExist)
   }
 
   /** Settles like `call`, or rejects with `unavailable`. The call then goes on by itself. */
@@ -44,7 +47,7 @@ export class StoreWait {
     const { clock, timers } = this.#world
     const { brokeAtMs } = this.#feed
     const isBrief = isRead && brokeAtMs > -Infinity && clock.monotonicMs() - brokeAtMs < broken.forMs
-    const timer = isBrief ? timers.after(broken.waitMs, giveUp) : undefined
+    const timer = isBrief && !this.#unsaved.mayExist ? timers.after(broken.waitMs, giveUp) : undefined
     if (this.isAway) giveUp()
     const end = <Outcome>(pass: (outcome: Outcome) => void, outcome: Outcome): void => {
       stop()

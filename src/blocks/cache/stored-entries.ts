@@ -24,6 +24,7 @@ export interface FoundEntry<Value> {
   readonly ageMs: number
   readonly ttlMs: number
   readonly stamp?: string | undefined
+  readonly isUnsaved?: boolean
 }
 
 export interface Reading<Value> {
@@ -124,9 +125,16 @@ export class StoredEntries<Value> {
   /** What is no entry counts as one that ended long ago: a load replaces it. */
   protected found(kv: KeyValue | undefined): FoundEntry<Value> | undefined {
     if (kv === undefined) return undefined
-    const { value, writtenAtMs, ttlMs, stamp } = storedEntry(kv.value)
+    const { value, writtenAtMs, ttlMs, stamp, job } = storedEntry(kv.value)
     const ageMs = Math.max(0, this.#world.clock.wallMs() - writtenAtMs)
-    return { value: value as Value | undefined, revision: kv.modRevision, ageMs, ttlMs, stamp }
+    return {
+      value: value as Value | undefined,
+      revision: kv.modRevision,
+      ageMs,
+      ttlMs,
+      stamp,
+      isUnsaved: !!job,
+    }
   }
 }
 

@@ -30,6 +30,7 @@ import { keyOfArguments } from './key-of-arguments.ts'
 import { LocalEntries, type LocalEntry } from './local-entries.ts'
 import type { KeyClaim, NewEntry, SharedLevel } from './shared-entries.ts'
 import { StoreWait } from './store-wait.ts'
+import type { UnsavedWrites } from './unsaved-writes.ts'
 import { type Invalidation, UnsentInvalidations } from './unsent-invalidations.ts'
 import { WrappedFunction } from './wrapped-function.ts'
 import type { WriteBehind } from './write-behind.ts'
@@ -39,6 +40,7 @@ export interface TwoLevelCacheParts<Value> {
   readonly health: HealthView
   readonly feed: ChangeFeed
   readonly shared: SharedLevel<Value>
+  readonly unsaved: UnsavedWrites
   /** Called once the options are known to be right. */
   openBehind(): WriteBehind<Value> | undefined
   leave(cache: object): void
@@ -77,7 +79,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
   #isClosed = false
 
   constructor(name: string, parts: TwoLevelCacheParts<Value>, options: CacheOptions<Value>) {
-    const { world, feed, shared } = parts
+    const { world, feed, shared, unsaved } = parts
     this.name = name
     this.#parts = parts
     const settings = cacheSettings(options)
@@ -86,7 +88,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     this.#hotKeys = new HotKeys(world.clock)
     this.#unsent = new UnsentInvalidations(world, name, shared, this.#order)
     const isBrief = settings.isStoreOptional && options.waitTimeout === undefined
-    this.#wait = new StoreWait(world, isBrief ? parts.health : undefined, feed)
+    this.#wait = new StoreWait(world, isBrief ? parts.health : undefined, feed, unsaved)
     this.#flights = new Flights({
       name,
       world,
@@ -94,6 +96,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
       shared,
       local: this.#local,
       unsent: this.#unsent,
+      unsaved,
       wait: this.#wait,
       wrapped: this.wrapped,
       settings,
@@ -101,6 +104,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     })
     this.#behind = parts.openBehind()
     feed.keepWithin(this.#settings.maxStaleMs)
+    if (isBrief) void unsaved.findOut()
   }
 
   get statistics(): CacheStatistics {
@@ -188,6 +192,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     else if (save !== undefined) await this.#changing(key, () => this.#save(key, entry, save, call))
     else if (entry.ttlMs < 1) await this.#delete(key, call)
     else await this.#changing(key, () => shared.put(key, entry, undefined, call))
+    if (behind !== undefined) this.#parts.unsaved.note(key, true)
   }
 
   async delete(key: string, options: WriteOptions = {}): Promise<boolean> {
@@ -312,9 +317,12 @@ export class TwoLevelCache<Value> implements Cache<Value> {
   }
 
   /** A change anywhere, in the order of the revisions. No method, so that it is not traced as a user's call. */
-  readonly hear = ({ keys, loads, all, freed }: CacheChange, revision: number): void => {
+  readonly hear = ({ keys, unsaved, loads, all, freed }: CacheChange, revision: number): void => {
     if (freed !== undefined) for (const flight of this.#flights.of(freed)) flight.changed()
-    for (const key of keys ?? []) this.#outdate(key, revision)
+    for (const key of keys ?? []) {
+      this.#parts.unsaved.note(key, unsaved === true)
+      this.#outdate(key, revision)
+    }
     if (all === true) this.#local.clear()
     if (all === true || loads === true) for (const flight of this.#flights.all()) flight.changed(revision)
   }

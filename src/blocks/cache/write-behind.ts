@@ -6,7 +6,7 @@ import type { JobWorker } from '../queues/worker.ts'
 import type { Save } from './cache-types.ts'
 import type { NewEntry, SharedLevel } from './shared-entries.ts'
 
-interface PendingWrite {
+export interface PendingWrite {
   readonly key: string
   readonly entry: NewEntry
 }
@@ -17,6 +17,8 @@ export interface WriteBehindParts<Value> {
   readonly shared: SharedLevel<Value>
   readonly save: Save<Value>
 }
+
+export const queueOfCache = (name: string): string => `caches/${name}`
 
 const savesMax = 10
 /** Jobs take short keys only: those that are cut share one order. */
@@ -30,7 +32,7 @@ export class WriteBehind<Value> {
 
   constructor(parts: WriteBehindParts<Value>) {
     this.#parts = parts
-    this.#queue = parts.queues.open<PendingWrite>(`caches/${parts.name}`, {
+    this.#queue = parts.queues.open<PendingWrite>(queueOfCache(parts.name), {
       perKey: { concurrency: 1 },
       attempts: 1_000,
       backoff: { first: '1s', max: '1m' },
