@@ -1,4 +1,5 @@
 // Who may get a stored response. A response to a request with credentials is taken to be for that user, unless it says otherwise.
+import type { TLSSocket } from 'node:tls'
 import type { HttpHeaders } from '../../../core/contracts/http.ts'
 import { parseCacheControl } from './cache-directives.ts'
 import { type HttpRequest, listOf, textOf } from './http-message.ts'
@@ -13,6 +14,19 @@ export function isCredential(name: string): boolean {
 
 export function credentialsOf({ headers }: HttpRequest): readonly string[] {
   return Object.keys(headers).filter((name) => headers[name] !== undefined && isCredential(name))
+}
+
+/** Headers in which a proxy that ends TLS passes the client's certificate on. */
+const certificateName = /client-?cert|ssl-client|ssl-cert/
+
+export function fingerprintOf(socket: unknown): string | undefined {
+  return (socket as Partial<TLSSocket> | undefined)?.getPeerCertificate?.()?.fingerprint256
+}
+
+/** Empty without a client certificate. It is no credential, because a proxy or mesh presents one for all its visitors. */
+export function certificatesOf({ certificate = '', headers }: HttpRequest): string {
+  const passedOn = Object.keys(headers).filter((name) => certificateName.test(name))
+  return certificate + passedOn.map((name) => textOf(headers, name)).join()
 }
 
 /** Whether the response says that all users may get it. */

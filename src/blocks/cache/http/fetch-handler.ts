@@ -1,5 +1,6 @@
 import type { HttpHeaders } from '../../../core/contracts/http.ts'
 import { withoutDeadline } from '../../../core/block/call-scope.ts'
+import { fingerprintOf } from './audience.ts'
 import type { HttpResponse } from './http-message.ts'
 import type { PageCache } from './page-cache.ts'
 import type { PageLoad } from './page-load.ts'
@@ -15,7 +16,16 @@ export function fetchHandler<Rest extends readonly unknown[]>(
   handler: FetchHandler<Rest>,
 ): (request: Request, ...rest: Rest) => Promise<Response> {
   return async (request, ...rest) => {
-    const asked = { method: request.method, url: request.url, headers: headersOf(request.headers) }
+    // Hono's server for Node.js passes the request that it got.
+    const certificate = fingerprintOf(
+      (rest[0] as { incoming?: { socket?: unknown } } | undefined)?.incoming?.socket,
+    )
+    const asked = {
+      method: request.method,
+      url: request.url,
+      headers: headersOf(request.headers),
+      certificate,
+    }
     const { reply, load } = await cache.answer(asked, true)
     if (reply === undefined) return await loaded(cache, load, () => handler(changed(request, load), ...rest))
     if (load !== undefined) {

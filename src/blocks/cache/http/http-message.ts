@@ -5,6 +5,8 @@ export interface HttpRequest {
   /** With protocol and host. */
   readonly url: string
   readonly headers: HttpHeaders
+  /** The fingerprint of the connection's client certificate. */
+  readonly certificate?: string | undefined
 }
 
 /** A response without its body. */

@@ -3,6 +3,7 @@ import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
 import type { HttpHeaders } from '../../../core/contracts/http.ts'
+import { fingerprintOf } from './audience.ts'
 import type { HttpRequest } from './http-message.ts'
 import type { PageCache } from './page-cache.ts'
 import type { PageLoad } from './page-load.ts'
@@ -62,7 +63,8 @@ function requestOf(request: IncomingMessage & { originalUrl?: string }): HttpReq
   const protocol = (socket as Partial<TLSSocket>).encrypted === true ? 'https' : 'http'
   const isCertain = /^[\w.-]+(:\d+)?$|^\[[\da-f:.]+\](:\d+)?$/i.test(host) && target.startsWith('/')
   const url = `${protocol}://${host}${target}`
-  return isCertain && URL.canParse(url) ? { method, url, headers: { ...headers } } : undefined
+  if (!isCertain || !URL.canParse(url)) return undefined
+  return { method, url, headers: { ...headers }, certificate: fingerprintOf(socket) }
 }
 
 /** Sets the headers by which the handler sees what is to be validated. */
@@ -83,11 +85,19 @@ function serverOf({ socket, httpVersionMajor }: IncomingMessage): Server | undef
 
 /** A request as the client's, without a connection. */
 function requestLike(request: IncomingMessage & { originalUrl?: string }, load: PageLoad): IncomingMessage {
-  const { remoteAddress, remotePort, encrypted } = request.socket as TLSSocket
+  const client = request.socket as TLSSocket
+  const { remoteAddress, remotePort, encrypted, authorized } = client
+  // The client may have left when the handler asks.
+  const [certificate, x509] = [client.getPeerCertificate?.(true), client.getPeerX509Certificate?.()]
+  const tls = certificate && {
+    authorized,
+    getPeerCertificate: () => certificate,
+    getPeerX509Certificate: () => x509,
+  }
   const socket = new Duplex({ read() {}, write: (_chunk, _encoding, done) => done() })
   const Message = request.constructor as typeof IncomingMessage
   const own = new Message(
-    Object.assign(socket, { remoteAddress, remotePort, encrypted }) as unknown as Socket,
+    Object.assign(socket, { remoteAddress, remotePort, encrypted }, tls) as unknown as Socket,
   )
   const headers: HttpHeaders = { ...load.request.headers, ...load.changes }
   const present = Object.entries(headers).filter(([, value]) => value !== undefined)

@@ -252,7 +252,7 @@ function audienceKey(request: HttpRequest): string {
 
 function unconditional(request: HttpRequest): HttpRequest {
   const headers = Object.entries(request.headers).filter(([name]) => !conditions.includes(name))
-  return { method: 'GET', url: request.url, headers: Object.fromEntries(headers) }
+  return { ...request, method: 'GET', headers: Object.fromEntries(headers) }
 }
 
 /** The request's own URL, and those of the same origin that the response names (RFC 9111, 4.4). */

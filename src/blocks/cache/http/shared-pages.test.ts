@@ -72,3 +72,21 @@ test.each([
     expect(await (await ask(new Request('http://localhost/'))).text()).toBe(expected)
   },
 )
+
+test.each([
+  [{ cookie: 'session=ada' }, { cookie: 'NGCuwHNCggl4MBpo0YaXXqc6ugit6Uc5Bb0vpQJDwJo' }],
+  [
+    { 'client-cert': ':YWRh:' },
+    { cookie: '', ':certificate': 'ML5zU4JbKePRCZdMF5J-jOkZ8DDoRRaVEl0rXQyjKdU' },
+  ],
+])('a stored page answers only the request with %j, whose hash it has', async (own, selectedBy) => {
+  await using althing = await open('memory:')
+  const cache = althing.caches.open<SharedPage>('pages')
+  const headers = { 'cache-control': 'max-age=60', vary: 'Cookie' }
+  const times = { bornAtMs: 1, freshMs: 9e12, staleWhileRevalidateMs: 0, staleIfErrorMs: 0 }
+  await cache.set('http://localhost/', [{ status: 200, headers, body: 'c3RvcmVk', selectedBy, ...times }])
+  const ask = createHttpCache({ world: althing.world, cache }).fetch(() => new Response('new'))
+  const textFor = async (init: RequestInit) =>
+    await (await ask(new Request('http://localhost/', init))).text()
+  expect([await textFor({ headers: own }), await textFor({})]).toEqual(['stored', 'new'])
+})

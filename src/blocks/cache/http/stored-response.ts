@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { HttpHeaders } from '../../../core/contracts/http.ts'
-import { isCredential, isPublic, isShareable } from './audience.ts'
+import { certificatesOf, isCredential, isPublic, isShareable } from './audience.ts'
 import { formatHttpDate } from './http-date.ts'
 import { endToEnd, type HttpRequest, type HttpResponse, listOf, type ResponseHead } from './http-message.ts'
 import { type Lifetime, lifetimeOf } from './freshness.ts'
@@ -17,6 +17,8 @@ export type StoredPage = readonly StoredResponse[]
 
 /** Behind a proxy, these are part of the URL that the client asked for. */
 const forwarded = ['x-forwarded-host', 'x-forwarded-proto']
+/** Stands for the client certificate among the headers that select a response. */
+const certificate = ':certificate'
 
 export function storedResponse(
   request: HttpRequest,
@@ -26,6 +28,7 @@ export function storedResponse(
 ): StoredResponse {
   const { 'content-length': _, ...headers } = endToEnd(head.headers)
   const varied = [...listOf(headers, 'vary'), ...forwarded, ...(isPublic(headers) ? [] : ['cookie'])]
+  if (!isPublic(headers) && certificatesOf(request) !== '') varied.push(certificate)
   return {
     status: head.status,
     headers: headers.date === undefined ? { ...headers, date: formatHttpDate(nowMs) } : headers,
@@ -53,8 +56,11 @@ export function renewed(
 
 /** The newest response that was chosen by what this request has too. */
 export function matching(page: StoredPage, request: HttpRequest): StoredResponse | undefined {
-  return page.find(({ selectedBy }) =>
-    Object.entries(selectedBy).every(([name, value]) => selecting(request, name) === value),
+  const hasCertificate = certificatesOf(request) !== ''
+  return page.find(
+    ({ headers, selectedBy }) =>
+      (!hasCertificate || certificate in selectedBy || isPublic(headers)) &&
+      Object.entries(selectedBy).every(([name, value]) => selecting(request, name) === value),
   )
 }
 
@@ -74,8 +80,9 @@ export function selectionOf(page: StoredPage, request: HttpRequest): string {
 }
 
 /** Space around commas and the letters' case do not count in the headers that choose a response. Credentials are hashed. */
-function selecting({ headers }: HttpRequest, name: string): string {
+function selecting(request: HttpRequest, name: string): string {
   const lower = name.toLowerCase()
-  const value = listOf(headers, lower).join(',')
-  return value !== '' && isCredential(lower) ? createHash('sha256').update(value).digest('base64url') : value
+  const value = lower === certificate ? certificatesOf(request) : listOf(request.headers, lower).join(',')
+  const isHashed = lower === certificate || isCredential(lower)
+  return value !== '' && isHashed ? createHash('sha256').update(value).digest('base64url') : value
 }
