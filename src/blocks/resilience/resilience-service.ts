@@ -202,15 +202,17 @@ export class ResilienceService extends Service {
     const { store, world, closing } = this
     const share = this.#createLimit(name)
     const inCode = { calls: rules.tokens, every: given.every ?? '1m', shared: true }
-    const limit = new ManagedLimit({ world, name, inCode, share, orders: () => this.#orders })
+    const disputes = this.#disputes
+    const limit = new ManagedLimit({ world, name, inCode, share, disputes, orders: () => this.#orders })
     const reports = () => budgetReports(store)
     const budget = new SharedBudget(
-      { store, world, closing, name, leases: this.#leases, limit, share, reports },
+      { store, world, closing, name, leases: this.#leases, limit, disputes, share, reports },
       rules,
     )
     this.#budgets.set(name, budget)
     this.#limits.set(name, limit)
     this.held.set(budget, () => budget.link.close())
+    this.#startCensus()
     this.#manage()
     return new Budget(budget)
   }
@@ -239,13 +241,17 @@ export class ResilienceService extends Service {
     return [...ofPolicies, ...Array.from(this.#limits.values(), ({ status }) => status)]
   }
 
+  #startCensus(): void {
+    const isOwn = (each: string): boolean => this.#limits.has(each) || this.#policies.has(each)
+    this.#census ??= new LimitCensus(this.store, this.world, this.closing, (reports) => {
+      if (this.#disputes.update(reports, isOwn)) this.#applyAll()
+    })
+  }
+
   #createLimit(name: string): CreateSharedLimit {
     const { store, world } = this
-    const isOwn = (each: string): boolean => this.#limits.has(each) || this.#policies.has(each)
     return (rules, key, bucketSuffix = '') => {
-      this.#census ??= new LimitCensus(store, world, this.closing, (reports) => {
-        if (this.#disputes.update(reports, isOwn)) this.#applyAll()
-      })
+      this.#startCensus()
       const census = rules.isShareGiven === false ? this.#census : undefined
       const parts = { store, world, name, leases: this.#leases, census }
       return new SharedLimit(parts, bucketKey(store, name, key) + bucketSuffix, rules)
@@ -335,7 +341,7 @@ export class ResilienceService extends Service {
       if (policy !== undefined) Policy.limitOf(policy)?.forget(key)
       this.#resetAtMs = atMs
     }
-    for (const { link } of this.#budgets.values()) link.refresh()
+    for (const budget of this.#budgets.values()) budget.refresh()
     const wallMs = this.world.clock.wallMs()
     const ends: number[] = []
     for (const [name, opened] of this.#policies) {

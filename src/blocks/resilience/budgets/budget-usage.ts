@@ -1,4 +1,5 @@
 import { grouped } from '../../../core/base/grouped.ts'
+import type { BudgetRates } from '../cluster/limit-disputes.ts'
 import type { Waiter } from './fair-queue.ts'
 
 /** One key's part of a budget. */
@@ -36,6 +37,8 @@ export interface BudgetUsage {
 /** One process's use, in its report for operators. */
 export interface BudgetReport extends BudgetUsage {
   readonly id: string
+  /** The rates in this process's code, beside that of the tokens. */
+  readonly stated?: BudgetRates | undefined
 }
 
 interface Period {

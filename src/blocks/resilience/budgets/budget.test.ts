@@ -221,3 +221,39 @@ test('bad rules and calls are refused', () =>
     await expect(budget.run({ tokens: 1, during: 'job' as never }, () => {})).rejects.toThrow(/during/)
     await expect(budget.run({ tokens: 1, priority: 0.5 }, () => {})).rejects.toThrow(/priority/)
   }))
+
+test.for<[string, BudgetRules]>([
+  ['tokens', { tokens: 1_000 }],
+  ['requests', { tokens: 5_000, requests: 10 }],
+  ['perKey', { tokens: 5_000, perKey: { tokens: 1_000, exceeded: 'fail' } }],
+])('the lowest %s that a process states holds for all, until that process ends', ([, strict]) =>
+  simulate(async (app) => {
+    const other = new Althing(app.store, app.world).resilience
+    other.budget('model', { ...strict, every: '1h' })
+    const budget = budgetOf(app, { tokens: 5_000, every: '1h' })
+    await sleep(app.world, 15_000)
+    let calls = 0
+    for (let i = 0; i < 20; i++) void budget.run({ tokens: 100, key: 'ada' }, () => calls++).catch(() => {})
+    await sleep(app.world, 10_000)
+    expect(calls).toBe(10)
+    await other.close()
+    await sleep(app.world, 40_000)
+    expect((await budget.usage()).limit).toEqual({ tokens: 5_000, everyMs: 3_600_000 })
+  }),
+)
+
+test('follows the rates in the stored report of another process', () =>
+  simulate(async (app) => {
+    const report = `{"program":"web","policies":[],
+      "limits":[{"name":"model","isShared":true,"inCode":{"calls":5000,"every":"1m"}}],
+      "budgets":[{"name":"model","stated":{"requests":{"calls":2,"everyMs":60000}}}]}`
+    await app.store.txn({
+      then: [{ op: 'put', key: '/althing/resilience/reports/a', value: Buffer.from(report) }],
+    })
+    const budget = budgetOf(app, { tokens: 5_000 })
+    await sleep(app.world, 5_000)
+    let calls = 0
+    for (let i = 0; i < 5; i++) void budget.run({ tokens: 1 }, () => calls++).catch(() => {})
+    await sleep(app.world, 5_000)
+    expect(calls).toBe(2)
+  }))

@@ -2,6 +2,7 @@ import { listenForAbort } from '../../../core/base/listen-for-abort.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import { httpFailureOf, isClientResponse } from '../../../core/retries/http-failure.ts'
 import { judgeFailure } from '../../../core/retries/judge-failure.ts'
+import type { BudgetRates, LimitDisputes } from '../cluster/limit-disputes.ts'
 import type { ManagedLimit } from '../managed-limit.ts'
 import type { CreateSharedLimit } from '../rate-limit.ts'
 import { type Amounts, least } from './amounts.ts'
@@ -17,6 +18,7 @@ import { TokenEstimates } from './token-estimates.ts'
 export interface BudgetParts extends Omit<LinkParts, 'bounds'> {
   /** The tokens and the period, with the operators' changes. */
   readonly limit: ManagedLimit
+  readonly disputes: LimitDisputes
   readonly share: CreateSharedLimit
   /** The reports of all processes that have this budget. */
   readonly reports: () => Promise<readonly BudgetReport[]>
@@ -33,21 +35,43 @@ export class SharedBudget {
   readonly rules: CheckedRules
   readonly link: BudgetLink
   readonly estimates = new TokenEstimates()
-  readonly #quotas: KeyQuotas | undefined
   readonly #window = new UsageWindow()
+  readonly #stated: BudgetRates
+  /** The slowest that a running process states. */
+  #rates: BudgetRates = {}
+  #quotas: KeyQuotas | undefined
 
   constructor(parts: BudgetParts, rules: CheckedRules) {
     this.parts = parts
     this.rules = rules
     this.link = new BudgetLink({ ...parts, bounds: () => this.#bounds })
-    this.#quotas = rules.quota && new KeyQuotas(parts.world, parts.name, rules.quota, parts.share)
+    const { requests, everyMs, quota } = rules
+    this.#stated = {
+      requests: requests === undefined ? undefined : { calls: requests, everyMs },
+      perKey: quota && { calls: quota.tokens, everyMs: quota.everyMs },
+    }
+    this.refresh()
+  }
+
+  /** Follows a change by an operator or another process. Only this process's own rules make its calls fail. */
+  refresh(): void {
+    const { world, name, share, disputes } = this.parts
+    const before = this.#rates.perKey
+    this.#rates = disputes.ratesOf(name, this.#stated)
+    const { perKey } = this.#rates
+    const fails = this.rules.quota?.fails === true
+    if (JSON.stringify(perKey) !== JSON.stringify(before))
+      this.#quotas =
+        perKey && new KeyQuotas(world, name, { tokens: perKey.calls, everyMs: perKey.everyMs, fails }, share)
+    this.link.refresh()
   }
 
   get report(): BudgetReport {
     const [{ name, world }, { sizes, everyMs }] = [this.parts, this.#bounds]
-    const limit = { tokens: sizes[0], requests: this.rules.requests && Math.floor(sizes[1]), everyMs }
+    const limit = { tokens: sizes[0], requests: this.#rates.requests && Math.floor(sizes[1]), everyMs }
     return {
       id: this.link.id,
+      stated: this.#stated,
       name,
       limit,
       ...this.#window.read(this.link.waiters, world.clock.monotonicMs(), everyMs),
@@ -104,8 +128,8 @@ export class SharedBudget {
 
   get #bounds(): Bounds {
     const { calls, everyMs } = this.parts.limit.current
-    const { requests = maxAmount } = this.rules
-    return { sizes: [calls, Math.max(1, (requests * everyMs) / this.rules.everyMs)], everyMs }
+    const { requests = { calls: maxAmount, everyMs: this.rules.everyMs } } = this.#rates
+    return { sizes: [calls, Math.max(1, (requests.calls * everyMs) / requests.everyMs)], everyMs }
   }
 
   #throttle(forMs: number): void {

@@ -14,6 +14,18 @@ interface Rate {
   readonly everyMs: number
 }
 
+/** The rates that a budget has beside that of its tokens. */
+export interface BudgetRates {
+  readonly requests?: Rate | undefined
+  readonly perKey?: Rate | undefined
+}
+
+interface Rates extends BudgetRates {
+  readonly rate: Rate
+}
+
+const safer = { rate: slower, requests: slower, perKey: slower }
+
 interface Dispute {
   readonly sinceMs: number
   slowest: Rate
@@ -28,6 +40,7 @@ export const unnamedLimit = 'requests default'
 export class LimitDisputes {
   readonly #reporter: Reporter
   readonly #disputes = new Map<string, Dispute>()
+  readonly #budgets = new Map<string, BudgetRates>()
 
   constructor(reporter: Reporter) {
     this.#reporter = reporter
@@ -38,8 +51,10 @@ export class LimitDisputes {
     const nowMs = this.#reporter.world.clock.monotonicMs()
     const before = this.#summary()
     const ended = new Set(this.#disputes.keys())
+    this.#budgets.clear()
     for (const [name, statements] of statementsIn(reports, isOwn)) {
-      const { options, conflicts } = mergeStated(statements, { rate: slower })
+      const { options, conflicts } = mergeStated(statements, safer)
+      if (options.requests ?? options.perKey) this.#budgets.set(name, options)
       if (conflicts.length === 0 || options.rate === undefined) continue
       const dispute: Dispute = this.#disputes.get(name) ?? { sinceMs: nowMs, slowest: options.rate }
       dispute.slowest = options.rate
@@ -65,6 +80,13 @@ export class LimitDisputes {
     return { ...inCode, calls, every: everyMs }
   }
 
+  /** The rates of a budget that hold in place of those in the code. */
+  ratesOf(name: string, inCode: BudgetRates): BudgetRates {
+    const { requests, perKey } = this.#budgets.get(name) ?? {}
+    const agreed = (own?: Rate, stated?: Rate) => (own && stated ? slower(own, stated) : (own ?? stated))
+    return { requests: agreed(inCode.requests, requests), perKey: agreed(inCode.perKey, perKey) }
+  }
+
   /** Ends the keys of a limit's buckets. */
   bucketSuffixOf(name: string, inCode: LimitRules): string {
     if (name !== unnamedLimit || !this.#disputes.has(name)) return ''
@@ -78,19 +100,24 @@ export class LimitDisputes {
   }
 
   #summary(): string {
-    return JSON.stringify(Array.from(this.#disputes, ([name, { slowest }]) => [name, slowest]))
+    return JSON.stringify([
+      [...this.#budgets],
+      Array.from(this.#disputes, ([name, { slowest }]) => [name, slowest]),
+    ])
   }
 }
 
 function statementsIn(
   reports: readonly PolicyReport[],
   isOwn: (name: string) => boolean,
-): Map<string, Statement<{ rate: Rate }>[]> {
-  const byName = new Map<string, Statement<{ rate: Rate }>[]>()
-  for (const { program, limits } of reports)
-    for (const { name, isShared, inCode } of limits)
-      if (isShared && inCode !== undefined && isOwn(name))
-        byName.set(name, [...(byName.get(name) ?? []), { program, options: { rate: rateOf(inCode) } }])
+): Map<string, Statement<Rates>[]> {
+  const byName = new Map<string, Statement<Rates>[]>()
+  for (const { program, limits, budgets } of reports)
+    for (const { name, isShared, inCode } of limits) {
+      if (!isShared || inCode === undefined || !isOwn(name)) continue
+      const options = { rate: rateOf(inCode), ...budgets?.find((each) => each.name === name)?.stated }
+      byName.set(name, [...(byName.get(name) ?? []), { program, options }])
+    }
   return byName
 }
 

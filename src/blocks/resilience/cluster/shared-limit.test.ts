@@ -334,4 +334,11 @@ test('services whose middleware has an unnamed limit each keep their own rate', 
     const passed = []
     for (const limit of limits) passed.push(await admitted(limit, 'ada', 60))
     expect(passed).toEqual([10, 50])
+    const { kvs } = await app.store.range({
+      key: '/althing/resilience/limits/',
+      end: '/althing/resilience/limits0',
+    })
+    expect(kvs.map(({ key }) => key)).toContain(
+      '/althing/resilience/limits/requests%20default/ada/10:86400000',
+    )
   }))
