@@ -1,5 +1,4 @@
 import { bytesFromText, textFromBytes } from '../../../core/base/bytes.ts'
-import { isLoopback } from '../../../core/contracts/address.ts'
 import type { Connection, Listener, PeerKey, World } from '../../../core/contracts/world.ts'
 
 /** A node of an election, and where it listens. */
@@ -51,7 +50,6 @@ export class ElectionTransport<Message extends Addressed> {
   readonly #accepted = new Set<Connection>()
   #listener: Listener | undefined
   #isClosed = false
-  #hasWarned = false
 
   constructor(
     world: World,
@@ -150,23 +148,10 @@ export class ElectionTransport<Message extends Addressed> {
       connection.close()
       return
     }
-    if (identity === undefined) this.#warnIfExposed()
     this.#accepted.add(connection)
     connection.handle({
       frame: (frame) => this.#read(connection, frame),
       closed: () => void this.#accepted.delete(connection),
-    })
-  }
-
-  #warnIfExposed(): void {
-    const address = this.#addresses.get(this.#self) ?? ''
-    if (this.#hasWarned || isLoopback(address)) return
-    this.#hasWarned = true
-    const message = 'connections are not secured: anyone who can reach this address can disturb the election'
-    this.#world.logger.log('warn', message, {
-      election: this.#election,
-      address,
-      advice: "set 'secret' in openElector()",
     })
   }
 

@@ -277,17 +277,20 @@ test.each([
   expect(failure).toMatchObject({ code: 'invalid-argument', message: expect.stringContaining(field) })
 })
 
-test('a member that others reach without secured connections warns once', async () => {
-  const simulation = new Simulation({ seed: 1 })
-  const warnings: string[] = []
-  const log = (level: string, message: string) => void (level === 'warn' && warnings.push(message))
-  for (const { id } of members)
-    simulation.process(`n${id}`, async (world) => {
-      await (await open('bully', id === 1 ? { ...world, logger: { log } } : world, id)).campaign()
-    })
-  await simulation.runUntil(() => simulation.nowMs > 10_000)
-  expect(warnings).toEqual([expect.stringContaining('not secured')])
-})
+test('outside the simulator, a member that others can reach needs a secret', () =>
+  simulate(async (app) => {
+    const world = { ...app.world, isSimulated: false }
+    const options = {
+      algorithm: 'bully',
+      world,
+      election: 'test',
+      id: 1,
+      members: [{ id: 1, address: 'app:7500' }],
+    } as const
+    await expect(openElector(options)).rejects.toMatchObject({ details: { field: 'secret' } })
+    for (const allowed of [{ secret: 'sixteen bytes or more' }, { isInsecure: true }])
+      await (await openElector({ ...options, ...allowed })).close()
+  }))
 
 describe('the folder of an elector', () => {
   const alone = (world: World) =>

@@ -1,3 +1,4 @@
+import { isLoopback } from '../../../core/contracts/address.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
@@ -43,8 +44,10 @@ export interface MemberElectorOptions {
    * node from reusing a term.
    */
   readonly folder?: string
-  /** Encrypts and authenticates the members' traffic, in place of the world's `tls`. 16 bytes or more, the same on all. */
+  /** Encrypts and authenticates the members' traffic. 16 bytes or more, the same on all. Beyond loopback, it or the world's `tls` is required. */
   readonly secret?: string
+  /** Allows a non-loopback address without a secret. Anyone who can reach the port can then disturb the election. */
+  readonly isInsecure?: boolean
 }
 
 export type ElectorOptions = MemberElectorOptions | ({ readonly algorithm: 'lock' } & LockElectorOptions)
@@ -59,6 +62,7 @@ const optionNames = [
   'maxDelay',
   'folder',
   'secret',
+  'isInsecure',
 ]
 
 /**
@@ -76,8 +80,15 @@ export async function openElector(options: ElectorOptions): Promise<Elector> {
   keySegment('election', options.election)
   if (members.length < 1 || members.length > 100)
     throw invalidArgument('members', members.length, '1 to 100 members')
-  if (!members.some((member) => member.id === id))
-    throw invalidArgument('id', id, 'the id of one of the members')
+  const address = members.find((member) => member.id === id)?.address
+  if (address === undefined) throw invalidArgument('id', id, 'the id of one of the members')
+  const isSafe = world.network.isSecured === true || world.isSimulated === true || isLoopback(address)
+  if (secret === undefined && !isSafe && options.isInsecure !== true)
+    throw invalidArgument(
+      'secret',
+      secret,
+      `set when listening on ${address}, unless you pass isInsecure: true`,
+    )
   if (options.algorithm === 'raft' && folder === undefined)
     throw invalidArgument('folder', folder, 'a folder in which Raft can persist its vote')
   const peerKeys = secret === undefined ? [] : peerKeysOf(`election/${options.election}`, secret)
