@@ -1,5 +1,4 @@
 import type { Command } from 'commander'
-import { isLoopback } from '../core/contracts/address.ts'
 import { isAlthingError } from '../core/contracts/errors.ts'
 import { LocalStore } from '../engines/local/local-store.ts'
 import { checkToken, listenAlone } from '../server/console/standalone-console.ts'
@@ -49,12 +48,8 @@ async function serve(typed: Typed<typeof takes>): Promise<void> {
     })
     try {
       if (url.startsWith('file:') && desk.store instanceof LocalStore)
-        warn(
-          'no application has this folder open, so the console has locked it. To run both, start the application first',
-        )
-      if (listen !== undefined && !isLoopback(listen) && tls === undefined)
-        warn(
-          'the token and the data are sent unencrypted. Pass --http-cert, or use a proxy that terminates TLS',
+        process.stderr.write(
+          'althing: no application has this folder open, so the console has locked it. To run both, start the application first\n',
         )
       const text = `Console: ${server.url}\nAPI:     ${server.url}docs\nMetrics: ${new URL('/metrics', server.url).href}\nPress Ctrl-C to stop.\n`
       await print(typed.json, { event: 'ready', url: server.url }, text)
@@ -63,8 +58,4 @@ async function serve(typed: Typed<typeof takes>): Promise<void> {
       await server.close()
     }
   })
-}
-
-function warn(text: string): void {
-  process.stderr.write(`althing: ${text}\n`)
 }

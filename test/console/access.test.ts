@@ -1,6 +1,13 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { request } from 'node:http'
 import { type Althing, open } from 'althing'
-import { expressConsole, fetchConsole, honoConsole, serveConsole } from 'althing/console'
+import {
+  type ConsolePermission,
+  expressConsole,
+  fetchConsole,
+  honoConsole,
+  serveConsole,
+} from 'althing/console'
 import { Hono } from 'hono'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { openedStoreOf, startConsole } from '../../src/server/console/store-console.ts'
@@ -151,6 +158,28 @@ test('fetch handlers share a console, but not their authorization', async () => 
   expect(() => fetchConsole({ althing: fresh, path: '/admin/*', authorize: () => true })).toThrow('path')
 })
 
+/** Ends the waits between the checks of event streams at once. */
+function hurryChecks(): Disposable {
+  const { timers } = althing.world
+  const after = timers.after.bind(timers)
+  return vi.spyOn(timers, 'after').mockImplementation((ms, ...rest) => after(ms === 30_000 ? 5 : ms, ...rest))
+}
+
+test.for<[string, () => ConsolePermission]>([
+  ['refuses', () => false],
+  ['allows only masked reads', () => 'read-only'],
+  ['throws', () => expect.unreachable()],
+])('an event stream ends once authorize %s', async ([, later]) => {
+  using _ = hurryChecks()
+  const session = new AsyncLocalStorage<string>()
+  let calls = 0
+  const authorize = () => (++calls <= 3 ? session.getStore() === 'ada' : later())
+  const handle = fetchConsole({ althing, path: '/', alerts: false, authorize })
+  const reply = await session.run('ada', () => handle(new Request('http://localhost/api/v1/watch?prefix=a')))
+  expect(await reply.text()).toContain('no longer authorized')
+  expect(calls).toBe(4)
+})
+
 test('no console is open by default', async () => {
   expect(() => expressConsole({ althing } as never)).toThrow('authorize')
   expect(() => expressConsole({ althing, authorize: () => true, readonly: true } as never)).toThrow(
@@ -181,6 +210,19 @@ describe('on its own port', () => {
     expect(await statusOf(server.url, { method: 'put', path: '/api/v1/kv/1' }, { cookie, ...ownPage })).toBe(
       200,
     )
+  })
+
+  test('behind a TLS proxy the cookie is Secure, and signing out ends its streams', async () => {
+    using _ = hurryChecks()
+    await using server = await serveConsole({ althing, listen, token })
+    const origin = new URL(server.url).origin.replace('http', 'https')
+    const headers = { authorization: `Bearer ${token}`, origin }
+    const login = await fetch(`${server.url}api/v1/login`, { method: 'POST', headers })
+    const [cookie = '', ...attributes] = login.headers.get('set-cookie')?.split('; ') ?? []
+    expect(attributes).toContain('Secure')
+    const stream = await fetch(`${server.url}api/v1/watch?prefix=a`, { headers: { cookie } })
+    await fetch(`${server.url}api/v1/login`, { method: 'DELETE', headers: { cookie, ...ownPage } })
+    expect(await stream.text()).toContain('no longer authorized')
   })
 
   test('read-only allows signing in, and no change', async () => {

@@ -1,7 +1,9 @@
+import { LinkedSignal } from '../../core/base/any-signal.ts'
 import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { guarantees } from '../../core/block/guarantees.ts'
 import type { OpenedStore } from '../../core/block/opened-store.ts'
 import { asAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { pause } from '../../core/contracts/waiting.ts'
 import { currentCaller, type HttpCaller } from '../http/access/caller-context.ts'
 import type { ServiceOfCaller } from '../http/access/caller-stores.ts'
 import {
@@ -21,7 +23,11 @@ export interface Visitor {
   readonly isReadOnly: boolean
   /** A browser may have sent the credentials by itself, as it does with cookies. */
   readonly isAmbient: boolean
+  /** Whether the caller may still read the same. Absent: always. */
+  readonly isStillAllowed?: () => Promise<boolean>
 }
+
+const recheckMs = 30_000
 
 export interface ConsoleAccess {
   /** Some routes need no sign-in, so requests must name this machine as their host. */
@@ -69,18 +75,36 @@ export class ConsoleGuard implements RouteGuard {
         `a write needs the header "${pageHeader}: 1", which protects against cross-site request forgery`,
       )
     this.#closing.signal.throwIfAborted()
-    const release = (): void => {}
+    const revoked = new AbortController()
     const caller: HttpCaller = {
       principal: ['anonymous'],
       store: this.#parts.store,
       sharded: this.#sharded,
       service: this.#service,
       isReader: visitor.isReadOnly,
-      revoked: this.#closing.signal,
-      hold: () => release,
+      revoked: revoked.signal,
+      hold: () => this.#hold(visitor, revoked),
     }
     this.#visitors.set(caller, visitor)
-    return { caller, name: visitor.name, release }
+    return { caller, name: visitor.name, release: () => {} }
+  }
+
+  /** Revokes an answer that streams on, once the console closes or its caller loses access. Returns what ends that. */
+  #hold({ isStillAllowed }: Visitor, revoked: AbortController): () => void {
+    const held = new LinkedSignal([this.#closing.signal])
+    const watch = async (): Promise<void> => {
+      do await pause(this.#parts.world, recheckMs, held.signal)
+      while (!held.signal.aborted && (await isStillAllowed?.().catch(() => false)) !== false)
+      held.abort(refusal('permission-denied', 'you are no longer authorized to use this console'))
+    }
+    void watch()
+    const revoke = (): void => revoked.abort(held.signal.reason)
+    if (held.signal.aborted) revoke()
+    held.signal.addEventListener('abort', revoke)
+    return () => {
+      held.signal.removeEventListener('abort', revoke)
+      held.abort()
+    }
   }
 
   async audited<T>({ name, argument, caller }: AuditedCall, work: () => Promise<T>): Promise<T> {

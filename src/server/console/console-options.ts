@@ -20,7 +20,7 @@ export type ConsolePermission = boolean | 'read-only' | undefined
 export interface MountConsoleOptions<Native> extends ConsoleOptions {
   /**
    * Called for every request, including pages and `/metrics`. A refused request gets status 403. If it throws, the
-   * framework's error handler answers.
+   * framework's error handler answers. An event stream calls it again every 30 s, and ends if it refuses or throws.
    */
   readonly authorize: (request: Native) => ConsolePermission | Promise<ConsolePermission>
   /** Returns the name to record with an authorized caller's changes. Default: no name. */

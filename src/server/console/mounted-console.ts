@@ -1,5 +1,5 @@
 import type { ServerResponse } from 'node:http'
-import { detached } from '../../core/base/async-context.ts'
+import { captureContext, detached } from '../../core/base/async-context.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { lateModule } from '../../core/base/late-module.ts'
 import type { OpenedStore } from '../../core/block/opened-store.ts'
@@ -61,11 +61,14 @@ export class MountedConsole<Native> {
     const { authorize, user, readOnly = false } = options
     const permission = await authorize(native)
     if (permission !== true && permission !== 'read-only') return undefined
-    return {
-      name: user?.(native) ?? '',
-      isReadOnly: readOnly || permission === 'read-only',
-      isAmbient: true,
+    const isReadOnly = readOnly || permission === 'read-only'
+    // `authorize` may find the session in the request's context, as it does in Next.js.
+    const inRequest = captureContext()
+    const isStillAllowed = async (): Promise<boolean> => {
+      const now = await inRequest(() => authorize(native))
+      return now === true || (now === 'read-only' && isReadOnly)
     }
+    return { name: user?.(native) ?? '', isReadOnly, isAmbient: true, isStillAllowed }
   }
 
   async answer(visitor: Visitor | undefined, asked: MountedRequest): Promise<Response> {

@@ -55,6 +55,12 @@ export async function listenAlone(
     await app.close()
     throw error
   })
+  if (tls === undefined && !isLoopback(listen))
+    world.logger.log(
+      'warn',
+      'the console sends its token and data unencrypted; give it a certificate, or use a proxy that terminates TLS',
+      { listen },
+    )
   let closing: Promise<void> | undefined
   const close = (): Promise<void> =>
     (closing ??= listener
@@ -83,7 +89,8 @@ function tokenAccess(
         return { name: '', isReadOnly, isAmbient: false }
       if (request.headers.has('authorization') || logins.principal(request) === undefined)
         throw missingConsoleToken()
-      return { name: '', isReadOnly, isAmbient: true }
+      const isStillAllowed = async () => logins.principal(request) !== undefined
+      return { name: '', isReadOnly, isAmbient: true, isStillAllowed }
     },
   }
 }

@@ -31,7 +31,7 @@ export function loginRoutes(logins: () => LoginSessions, shown: () => z.output<t
       handle: async ({ context }) => {
         if (context.req.header('authorization') === undefined)
           throw refusal('unauthenticated', 'the Authorization header is missing')
-        context.header('Set-Cookie', logins().begin(currentCaller().principal))
+        context.header('Set-Cookie', logins().begin(currentCaller().principal, context.req.header('origin')))
         return shown()
       },
     }),

@@ -42,13 +42,13 @@ export class LoginSessions {
     return this.#logins.size
   }
 
-  /** Returns the value of a `Set-Cookie` header. */
-  begin(principal: PrincipalRef): string {
+  /** Returns the value of a `Set-Cookie` header. The page's `origin` shows whether a proxy has added TLS. */
+  begin(principal: PrincipalRef, origin = ''): string {
     this.#makeRoom(principal)
     const secret = Buffer.from(this.#world.random.bytes(32)).toString('base64url')
     const endsAtMs = this.#world.clock.monotonicMs() + loginLifeMs
     this.#logins.set(hashOf(secret), { principal, endsAtMs, followers: new Set() })
-    return this.#cookie(secret, loginLifeMs / 1_000)
+    return this.#cookie(secret, loginLifeMs / 1_000, origin.startsWith('https:'))
   }
 
   /** Returns the value of a `Set-Cookie` header. */
@@ -106,8 +106,8 @@ export class LoginSessions {
     return own === undefined ? undefined : hashOf(own.slice(this.#name.length + 1))
   }
 
-  #cookie(value: string, seconds: number): string {
-    const secure = this.#isSecure ? '; Secure' : ''
+  #cookie(value: string, seconds: number, isBehindTls = false): string {
+    const secure = this.#isSecure || isBehindTls ? '; Secure' : ''
     return `${this.#name}=${value}; Path=/; HttpOnly; SameSite=Strict; Max-Age=${seconds}${secure}`
   }
 }
