@@ -24,10 +24,14 @@ x-node: &node
   restart: unless-stopped
   # Longer than the 10 s in which a node hands over.
   stop_grace_period: 30s
+  # The console needs the token in this file until access control is on.
   # exec: the node takes the place of the shell, and gets the signal.
   entrypoint: [sh, -c]
   command:
     - >-
+      file=/var/lib/althing/console.token;
+      { test -e $$file || althing access secret $$file >/dev/null; } &&
+      read -r ALTHING_CONSOLE_TOKEN <$$file && export ALTHING_CONSOLE_TOKEN &&
       exec althing node --advertise "$$ADDRESS" --members "$$MEMBERS" --listen 0.0.0.0:7400
       --data /var/lib/althing/node --join-file /var/lib/althing/join.token
       --secret-file /etc/althing/cluster.secret --http ${HTTP_HOST:-127.0.0.1}:7500 --http-insecure

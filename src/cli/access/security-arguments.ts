@@ -17,7 +17,7 @@ export const securityForm = {
   '--http-cert <file>': 'certificate for HTTP (PEM; default: --tls-cert)',
   '--http-key <file>': 'private key for --http-cert (PEM)',
   '--http-insecure':
-    'serve HTTP without TLS and without a token, to other machines too; for a proxy that adds TLS and access control',
+    'serve HTTP without TLS, to other machines too, and without a token unless $ALTHING_CONSOLE_TOKEN is set; for a proxy that adds TLS',
   '--requests-per-second <number>': 'request rate limit for each caller (default: no limit)',
   '--bytes-per-second <number>': 'limit on request bytes per second for each caller (default: no limit)',
 } as const

@@ -49,7 +49,7 @@ export async function startNotedNode(options: NodeServerOptions): Promise<NotedN
   return { server, consoleUrl: server.httpAddress && consoleAddress(origin, shown) }
 }
 
-/** On other addresses, the API needs access control. */
+/** On other addresses, the API needs access control. With `--http-insecure`, only a given token counts. */
 function needsToken({ http, isHttpInsecure = false }: NodeServerOptions): boolean {
-  return http !== undefined && !isHttpInsecure && isLoopback(http)
+  return http !== undefined && (isHttpInsecure ? givenConsoleToken() !== undefined : isLoopback(http))
 }

@@ -91,6 +91,16 @@ async function startsOneByOne(cluster: Cluster): Promise<void> {
   await cluster.ready()
 }
 
+async function needsConsoleToken(cluster: Cluster): Promise<void> {
+  const url = cluster.stage.local(cluster.first, 'http://127.0.0.1:7500/api/v1/kv')
+  const [command] = present(
+    /cat \S+console\.token/.exec(cluster.deployment.page),
+    'command that shows the token',
+  )
+  const headers = { authorization: `Bearer ${await cluster.shell(command)}` }
+  expect([(await fetch(url)).status, (await fetch(url, { headers })).status]).toEqual([401, 200])
+}
+
 /** By the page. Resolves with the token for backups. */
 async function signsIn(cluster: Cluster): Promise<string> {
   const commands = cluster.deployment.page.match(/althing access (enable|role|user|token).*/g)
@@ -198,6 +208,7 @@ describe.concurrent.each([
     const cluster = new Cluster(deployment, await Stage.create(deployment.nodes))
     onTestFinished(() => cluster.stage.close())
     await startsOneByOne(cluster)
+    if (deploy === composeDeployment) await needsConsoleToken(cluster)
     const token = await signsIn(cluster)
     await restartsUnderWrites(cluster)
     await replacesLostNode(cluster)
