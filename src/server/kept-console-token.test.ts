@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, rmSync, statSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
@@ -29,4 +29,9 @@ test('a token from the environment is checked, and is not written down', () => {
   keepConsoleToken(folder, consoleTokenFor(folder, world))
   expect(consoleTokenFor(folder, world)).toBe('the-token-of-the-console')
   expect(existsSync(join(folder, 'console.token'))).toBe(false)
+})
+
+test('reads a stored token', () => {
+  writeFileSync(join(folder, 'console.token'), '5f0c9a1e7b3d42868c21d0e94a7f6b35\n')
+  expect(consoleTokenFor(folder, world)).toBe('5f0c9a1e7b3d42868c21d0e94a7f6b35')
 })

@@ -12,6 +12,7 @@ let address: string
 beforeEach(async () => {
   server = http.createServer((request, response) => {
     if (request.url === '/slow') return
+    if (request.url === '/moved') return void response.writeHead(302, { location: '/' }).end()
     response.statusCode = request.url === '/sick' ? 503 : 200
     response.end(
       request.url === '/long' ? 'x'.repeat(100_000) : `${request.method} ${request.headers['x-a'] ?? ''}`,
@@ -37,6 +38,7 @@ test('HTTP: status and the beginning of the body, whatever the status', async ()
     text: 'GET b',
   })
   expect((await probes.http({ url: `http://${address}/sick` }, limit)).status).toBe(503)
+  expect((await probes.http({ url: `http://${address}/moved` }, limit)).status).toBe(302)
   const { text } = await probes.http({ url: `http://${address}/long` }, limit)
   expect(text.length).toBe(probeTextBytesMax)
   await expect(probes.http({ url: 'file:///etc/passwd' }, limit)).rejects.toMatchObject({

@@ -131,6 +131,30 @@ describe('config: layers and versions', () => {
     },
   )
 
+  test('a writer follows the maxHistory of a stored record', () =>
+    simulate(async (app) => {
+      const record = `{"lineage":"a1","latest":1,"maxHistory":2,"stable":{"version":1,"values":{"a":{"value":0}},
+        "instances":{},"cause":{"kind":"write"},"author":"ada","message":"","atMs":1}}`
+      await app.store.txn({
+        then: [{ op: 'put', key: '/althing/config/current/api', value: Buffer.from(record) }],
+      })
+      for (const a of [1, 2, 3]) await serviceOf(app).set('api', { a }, by)
+      expect(await keysUnder(app.store, '/althing/config/history/')).toHaveLength(2)
+    }))
+
+  test("a change to a returned object reaches neither another reader nor the reader's next version", () =>
+    simulate(async (app) => {
+      const config = serviceOf(app)
+      await config.set('api', { hosts: ['a'] }, by)
+      const [own, other] = [config.open<{ hosts: string[] }>('api'), config.open('api')]
+      await Promise.all([own.ready, other.ready])
+      own.get('hosts').push('b')
+      expect(other.get('hosts')).toEqual(['a'])
+      await config.set('api', { pool: 1 }, by)
+      await own.pull()
+      expect(own.get('hosts')).toEqual(['a'])
+    }))
+
   test('a rollback restores an older version exactly, as a new one', async () => {
     await withBed(async (app) => {
       const config = serviceOf(app)
