@@ -75,6 +75,17 @@ describe.skipIf(postgresUnavailable() !== undefined)('transactions in PostgreSQL
     await expect.poll(() => sent).toEqual({ acme: [], web: ['acme', 'missing', 'public'] })
   })
 
+  test('two tables under one name are both relayed', async () => {
+    const [{ transactions }, sent] = [await opened(), [] as unknown[]]
+    for (const table of ['east', 'west']) {
+      const outbox = await transactions.outbox('regions', postgres(pool), { table })
+      await postgres(pool).transaction((db) => outbox.add(db, { topic: 'invoices', data: table }))
+      outbox.relay({ to: { send: ({ data }) => sent.push(data) } })
+      await expect.poll(() => sent, { timeout: 60_000 }).toContain(table)
+    }
+    expect(sent).toEqual(['east', 'west'])
+  })
+
   test('a prepared transaction bears repeated, late and racing calls', async () => {
     const { transactions } = await opened()
     const { add, read } = await booksIn(postgres(pool))

@@ -1,9 +1,7 @@
-import { withAnySignal } from '../../core/base/any-signal.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { lateModule } from '../../core/base/late-module.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
 import { checkedName, keySegment, leaseTtlMs } from '../../core/block/names.ts'
-import { holdRole } from '../../core/block/role.ts'
 import { checkOptionNames } from '../../core/contracts/call-options.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
@@ -192,16 +190,21 @@ export class TransactionService extends WorkflowService {
 
   /**
    * Opens a transactional outbox, whose messages are sent only if your SQL transaction commits. Use a
-   * different `name` for each database and each destination, and start a relay for each. The default table
-   * is `althing_outbox`.
+   * different `name` for each destination, and start a relay for each. Tables that share a name are relayed in
+   * turns. The default table is `althing_outbox`.
    */
   async outbox<Connection>(
     name: string,
     database: SqlDatabase<Connection>,
     options: TableOptions = {},
   ): Promise<Outbox<Connection>> {
-    const [{ Outbox, outboxColumns }, { Relay }, { OutboxOwners }] = await lateModule(() =>
-      Promise.all([import('./sql/outbox.ts'), import('./sql/relay.ts'), import('./sql/outbox-owners.ts')]),
+    const [{ Outbox, outboxColumns }, { Relay }, { OutboxOwners }, { relayInTurns }] = await lateModule(() =>
+      Promise.all([
+        import('./sql/outbox.ts'),
+        import('./sql/relay.ts'),
+        import('./sql/outbox-owners.ts'),
+        import('./sql/relay-turns.ts'),
+      ]),
     )
     const { store, world, keeper } = this
     const role = {
@@ -221,11 +224,7 @@ export class TransactionService extends WorkflowService {
     const startRelay: Outbox<Connection>['relay'] = (given = {}) => {
       assertKnownOptions(given, ['to', 'attempts', 'backoff', 'every', 'timeout'])
       const relay = new Relay({ store, table, owners, sink: given.to ?? toQueues }, given)
-      return this[engine].inBackground((signal) =>
-        holdRole(role, signal, (hold) =>
-          withAnySignal([signal, hold.lost], (ended) => relay.run(ended, () => hold.isHeld)),
-        ),
-      )
+      return this[engine].inBackground((signal) => relayInTurns(role, relay, signal))
     }
     return new Outbox(await table.qualified(), startRelay, owners)
   }

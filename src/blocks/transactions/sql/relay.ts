@@ -140,8 +140,18 @@ export class Relay<Connection> {
     this.#timeoutMs = timeout === undefined ? undefined : durationArgument('timeout', timeout, 1)
   }
 
+  /** An active relay of this table sends a due row well within this time. */
+  get turnMs(): number {
+    return this.#everyMs + 5_000
+  }
+
+  /** Names the row that is to be sent next. */
+  async firstDue(): Promise<string | undefined> {
+    return (await this.#dueRows([], 1))[0]?.seq.toString()
+  }
+
   /** Rejects when the database fails, so that another instance may take the role. */
-  async run(ended: AbortSignal, isHeld: () => boolean): Promise<void> {
+  async run(ended: AbortSignal, isHeld: () => boolean, isAsked = () => false): Promise<void> {
     const table = this.#table
     const over = sharedAbortController()
     ended.addEventListener('abort', () => over.abort(), { once: true })
@@ -149,7 +159,7 @@ export class Relay<Connection> {
     try {
       await this.#owners.register(ended)
       await catchUpSequence(table)
-      while (!ended.aborted && isHeld()) {
+      while (!ended.aborted && isHeld() && !(isAsked() && term.lanes.size === 0)) {
         const rows = await this.#dueRows([...term.lanes.keys()])
         const lanes = [...grouped(rows, ({ lane }) => lane)].map(([name, own]) =>
           this.#begin(term, name, own),
@@ -170,11 +180,11 @@ export class Relay<Connection> {
   }
 
   /** Each busy lane has a send in flight, and these count towards the batch. */
-  async #dueRows(busy: readonly string[]): Promise<readonly OutboxRow[]> {
-    if (busy.length >= batchMax) return []
+  async #dueRows(busy: readonly string[], limit = batchMax - busy.length): Promise<readonly OutboxRow[]> {
+    if (limit <= 0) return []
     const { isOwn } = this.#owners
     const isFree = busy.length === 0 ? '' : ` and lane not in (${busy.map(() => '?').join(', ')})`
-    const due = `select seq, lane, message, failures from TABLE where ${isOwn} and lane not in (select lane from TABLE where due_ms > ? and ${isOwn})${isFree} order by seq limit ${batchMax - busy.length}`
+    const due = `select seq, lane, message, failures from TABLE where ${isOwn} and lane not in (select lane from TABLE where due_ms > ? and ${isOwn})${isFree} order by seq limit ${limit}`
     return (await this.#table.alone<OutboxRow>(due, this.#table.inMs(0), ...busy)).rows
   }
 
