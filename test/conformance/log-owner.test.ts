@@ -57,9 +57,18 @@ describe.skipIf((postgresUnavailable() ?? redisUnavailable()) !== undefined)('a 
       await expect(publish(copy, url)).rejects.toMatchObject(refused)
     const replica = await started(RedisServer.replicaOf(redis))
     await replica.command('replicaof', 'no', 'one')
-    expect(await publish(copy, replica.url)).toBe(await publish(original, redis.url))
+    expect(await publish(await database(original), replica.url)).toBe(await publish(original, redis.url))
     await redis.command('flushall')
     expect(await publish(await database(original), redis.url)).toBe(0)
+  })
+
+  test('is needed for a second log: the original may only use aliases and a replaced server', async () => {
+    const [first, second] = [await started(RedisServer.start()), await started(RedisServer.start())]
+    const store = await database()
+    expect([await publish(store, first.url), await publish(store, aliasOf(first.url))]).toEqual([0, 1])
+    await expect(publish(store, second.url)).rejects.toMatchObject({ details: { reason: 'wrong-log' } })
+    await first.command('flushall')
+    expect(await publish(store, aliasOf(first.url))).toBe(0)
   })
 
   test('heeds a stored mark, and the address that 0.4 noted for a log without one', async () => {

@@ -4,8 +4,11 @@ import type { Log } from '../../core/contracts/log.ts'
 import { readSeals, sealedError } from '../../core/contracts/seals.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
+import { storedSegments } from '../../core/messages/stored-names.ts'
 import { checkOwner, noteAddress, notesKey } from './log-mark.ts'
 import { LogPairing } from './log-pairing.ts'
+import { topicsPrefix } from './topic-keys.ts'
+import { recordKey } from './unmoved-topic.ts'
 
 /** Closes the log and rejects with `conflict` if it belongs to another copy of the store. */
 export async function ownedLog(store: Store, world: World, log: Log): Promise<Log> {
@@ -28,6 +31,8 @@ export async function ownedLog(store: Store, world: World, log: Log): Promise<Lo
 
 export async function adoptLog(store: Store, place: string): Promise<void> {
   await store.txn({ then: [deleteKey(notesKey)] })
+  for (const topic of await storedSegments(store, topicsPrefix, {}))
+    await store.txn({ then: [deleteKey(recordKey(topic))] })
   await noteAddress(store, place)
 }
 

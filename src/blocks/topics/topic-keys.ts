@@ -7,10 +7,11 @@ import type { Assignment } from './topic-types.ts'
 /**
  * Where topics are in the store:
  *
- *     NAME/log                       the kind of separate log that has the topic
+ *     NAME/log                       the separate log that has the topic
  *     NAME/producers/PRODUCER        its mod revision is the epoch of the producer of that name
  *     NAME/configured/OPTION         `configure` has set `retention` or `compact`, so opening does not change it
  *     NAME/events/…                  only in an event store's topic
+ *     NAME/feeds/PREFIX/late/ID      keys that a deposed feed may have published after its successor
  *     NAME/groups/GROUP/members/ID   on the member's lease
  *     NAME/groups/GROUP/offsets/N    where the group goes on in partition N
  *     NAME/groups/GROUP/owners/N     on the member's lease; the create revision is the fencing token

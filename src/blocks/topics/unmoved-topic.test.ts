@@ -4,6 +4,8 @@ import { type ErrorCode, refusal } from '../../core/contracts/errors.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import { decorated } from '../../core/base/decorated.ts'
 import { openLocalStore } from '../open-stores.ts'
+import { storeNotes } from './adapters/store-notes.ts'
+import { adoptLog } from './log-owner.ts'
 import { TopicService } from './topic-service.ts'
 import { assertNothingUnmoved } from './unmoved-topic.ts'
 
@@ -65,6 +67,41 @@ test('a process with another log than the one that has the topic is refused', ()
     await topicsOn(first, 'redis').open('orders').remove()
     await topicsOn(store, 'redis').open('mails').publish(1)
     for (const name of ['orders', 'mails', 'other']) await forgetful.open(name).publish(1)
+  }))
+
+test('a second log of one kind is refused, but no alias, replaced server, clone or adopted log', () =>
+  simulate(async ({ store: real, world }) => {
+    const [first, second, third] = await Promise.all([1, 2, 3].map(() => openLocalStore({ world })))
+    const publish = (server = real, place = '', run = 'original', name = 'orders') => {
+      const store = overriding(real, { control: { serverRuns: async () => [run] } })
+      const marks = { engine: 'redis', place, notes: (id: string) => storeNotes(server, id) }
+      const openLog = async () => decorated(await server.openLog!(), marks)
+      return new TopicService({ store, world, openLog }).open(name).publish(1)
+    }
+    const wrong = { code: 'conflict', details: { reason: 'wrong-log' } }
+    await publish(first, 'a')
+    await expect(publish(second, 'b')).rejects.toMatchObject(wrong)
+    expect(await publish(first, 'alias')).toMatchObject({ offset: 1 })
+    await publish(second, 'b', 'clone')
+    await expect(publish(second, 'b')).rejects.toThrow('althing topics adopt')
+    await publish(third, 'a')
+    await publish(third, 'another-alias')
+    await adoptLog(real, 'b')
+    await publish(second, 'b')
+    await expect(publish(third, 'a')).rejects.toMatchObject(wrong)
+
+    const samples = [
+      [
+        real,
+        'stored/log',
+        '{"engine":"redis","copy":"","server":"1f","places":["c"],"storeNames":["original"]}',
+      ],
+      [first, '_writers/logs/@note/identity', '"1f"'],
+    ] as const
+    for (const [store, key, text] of samples)
+      await store?.txn({ then: [{ op: 'put', key: `/althing/topics/${key}`, value: Buffer.from(text) }] })
+    await expect(publish(second, 'b', 'original', 'stored')).rejects.toThrow('redis (c)')
+    await publish(first, 'a', 'original', 'stored')
   }))
 
 test('a failed lookup does not skip the check', () =>

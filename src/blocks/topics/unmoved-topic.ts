@@ -3,6 +3,7 @@ import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { endingWith } from '../../core/base/ending-with.ts'
 import { putJson, recordIn } from '../../core/block/key-operations.ts'
+import { randomId } from '../../core/block/names.ts'
 import { asAlthingError, ifError, refusal } from '../../core/contracts/errors.ts'
 import type { Log, TopicSettings } from '../../core/contracts/log.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
@@ -11,11 +12,15 @@ import { allPartitions } from './positions.ts'
 import { topicPrefix } from './topic-keys.ts'
 import { readSeals } from '../../core/contracts/seals.ts'
 
-/** Says that a topic is in a separate log. It has no address, because servers have aliases and get replaced. */
+/** Says that a topic is in a separate log. A known `server` or address identifies it: the other may be an alias, or replaced. */
 interface LogRecord {
   readonly engine: string
   /** The store's incarnation. A clone chooses its log again. */
   readonly copy: string
+  readonly server?: string | undefined
+  readonly places?: readonly string[]
+  /** The store's servers. Under other names the store may be a physical clone, which has a log of its own. */
+  readonly storeNames?: readonly string[] | undefined
 }
 
 interface Parts {
@@ -24,39 +29,61 @@ interface Parts {
   readonly world?: World
 }
 
+type User = Required<Parts>
 type Find = () => Promise<TopicSettings | undefined>
 
-const recordKey = (topic: string): string => `${topicPrefix(topic)}log`
+export const recordKey = (topic: string): string => `${topicPrefix(topic)}log`
 const copyOf = async (store: Store): Promise<string> => (await store.control?.incarnation?.())?.copy ?? ''
 
-/** Rejects with `conflict` if the store records another kind of log for the topic. True if it records this one. */
-export async function checkRecordedLog(
-  { store, log }: Parts,
-  topic: string,
-  call: CallOptions,
-): Promise<boolean> {
+/** Rejects with `conflict` if the store records another log for the topic. False if it records none. */
+export async function checkRecordedLog(parts: User, topic: string, call: CallOptions): Promise<boolean> {
+  const { store, log } = parts
   const key = recordKey(topic)
   const [kv] = (await store.range({ key }, call).catch(ifError('permission-denied')))?.kvs ?? []
   const record = kv && recordIn<LogRecord>(kv)
   if (record === undefined || record.copy !== (await copyOf(store))) return false
-  if (record.engine === log.engine) return true
-  const own = log.engine === undefined ? 'has no option log' : `has a log on ${log.engine}`
+  const { places = [], storeNames = [] } = record
+  if (record.engine === log.engine) {
+    const now = await recordOf(parts, places)
+    if (now.server === undefined) return true
+    const isSame = (record.server ?? now.server) === now.server || places.includes(log.place ?? '')
+    if (isSame && JSON.stringify(now) !== JSON.stringify(record)) await save(store, topic, now, call)
+    if (isSame || !now.storeNames?.some((name) => storeNames.includes(name))) return true
+  }
+  const own = log.engine === undefined ? 'has no option log' : `has another on ${log.engine} (${log.place})`
+  const remedy = log.engine === undefined ? `del ${key} --force` : 'topics adopt'
   throw refusal(
     'conflict',
-    `the topic '${topic}' is in a log on ${record.engine}, but this process ${own}. Give all processes the same log, and commands ALTHING_LOG_URL. If that log is gone, run \`althing del ${key} --force\``,
+    `the topic '${topic}' is in a log on ${record.engine} (${places.at(-1) ?? 'address unknown'}), but this process ${own}. Give all processes the same log, and commands ALTHING_LOG_URL. If that log is gone, run \`althing ${remedy}\``,
     { topic, reason: 'wrong-log' },
   )
 }
 
 /** Call it once the topic exists in the separate log. The option may name the store's own server, which needs no record. */
-export async function recordLog(parts: Parts, topic: TopicSettings, call: CallOptions): Promise<void> {
+export async function recordLog(parts: User, topic: TopicSettings, call: CallOptions): Promise<void> {
   const { store, log } = parts
   if (log.engine === undefined || (await ownTopic(parts, topic.name, async () => topic, call)) === 'same')
     return
-  const record: LogRecord = { engine: log.engine, copy: await copyOf(store) }
-  // A role may only read, and a full store must still serve its consumers.
+  await save(store, topic.name, await recordOf(parts, []), call)
+}
+
+async function recordOf({ store, log, world }: User, places: readonly string[]): Promise<LogRecord> {
+  const { control, serverHosts } = store
+  const notes = (log.shared ?? log).notes?.('identity')
+  return {
+    engine: log.engine as string,
+    copy: await copyOf(store),
+    // The topic may be usable although the log's id is not.
+    server: await notes?.identity(randomId(world)).catch(() => undefined),
+    places: [...new Set([...places.slice(-15), log.place ?? ''])],
+    storeNames: (await control?.serverRuns?.())?.slice(-1) ?? control?.serverNames?.() ?? serverHosts,
+  }
+}
+
+/** A role may only read, and a full store must still serve its consumers. */
+async function save(store: Store, topic: string, record: LogRecord, call: CallOptions): Promise<void> {
   await store
-    .txn({ then: [putJson(recordKey(topic.name), record)] }, call)
+    .txn({ then: [putJson(recordKey(topic), record)] }, call)
     .catch(ifError('permission-denied'))
     .catch(ifError('no-space'))
 }

@@ -293,6 +293,8 @@ export const logNotesPrefix = '/althing/topics/_writers/logs/@note/'
 export interface LogNotes {
   /** See `EngineControl.serverNames`. */
   serverNames?(): Promise<readonly string[]>
+  /** The same under every address of the log. A log that has no id takes the `proposed` one. */
+  identity(proposed: string): Promise<string | undefined>
   /** By topic. */
   read(): Promise<ReadonlyMap<string, string>>
   write(topics: readonly string[], text: string): Promise<void>

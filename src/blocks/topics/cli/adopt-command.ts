@@ -7,7 +7,7 @@ import { adoptLog } from '../log-owner.ts'
 
 export function registerAdoptCommand(topics: Command): void {
   addCommand(topics, 'adopt', {
-    about: 'after a restore, let this store use the log in $ALTHING_LOG_URL',
+    about: 'after a restore or a move, let this store use the log in $ALTHING_LOG_URL',
     takes: {},
     run: (options) =>
       withDesk(options, async ({ store, openLog }) => {

@@ -19,6 +19,7 @@ export function kafkaNotes(calls: LogCalls, cluster: KafkaCluster, id: string): 
       const { brokers } = await calls.run('read', {}, () => cluster.metadata([]))
       return brokers.map(({ host, port }) => `${host}:${port}`)
     },
+    identity: async () => (await calls.run('read', {}, () => cluster.metadata([]))).clusterId ?? undefined,
     async read() {
       const reply = await ask((link) => link.ask(requests.offsetFetch, [{ groupId, topics: null }], false))
       return new Map(reply?.topics.map(({ name, partitions }) => [name, partitions[0]?.metadata ?? '']))
