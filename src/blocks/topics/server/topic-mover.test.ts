@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest'
+import { decorated } from '../../../core/base/decorated.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
 import type { Log, Partition } from '../../../core/contracts/log.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
@@ -86,6 +88,16 @@ test('an engine without topics is refused before anything changes, unless they a
       expect((await store.range({ key: '\u0001', end: null })).count).toBe(0)
     expect(await handOver({ ...sides, range: { key: 'a', end: 'b' } })).not.toHaveProperty('topics')
     expect(await handOver({ ...sides, withoutTopics: true })).not.toHaveProperty('topics')
+  }))
+
+test('topics that may not be listed fail the move, unless they are left out', () =>
+  withSides(async (sides) => {
+    const topics = () => Promise.reject(refusal('permission-denied', 'no'))
+    const openLog = async () => decorated((await sides.from.openLog?.()) as Log, { topics })
+    const denied = { ...sides, from: decorated(sides.from, { openLog }) }
+    await expect(Migration.begin(denied)).rejects.toThrow('--without-topics')
+    expect(await handOver({ ...denied, range: { key: 'a', end: 'b' } })).not.toHaveProperty('topics')
+    expect(await handOver({ ...denied, withoutTopics: true })).not.toHaveProperty('topics')
   }))
 
 test('another topic of the same name makes way only when that is asked for', () =>

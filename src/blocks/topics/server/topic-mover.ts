@@ -7,7 +7,8 @@ import { storedNames } from '../../../core/messages/stored-names.ts'
 import { readGroup } from '../group-view.ts'
 import { resolveOpenTransactions } from '../open-transactions.ts'
 import { allPartitions } from '../positions.ts'
-import { GroupKeys, groupsPrefix, type OffsetRecord, topicPrefix, writerKeys } from '../topic-keys.ts'
+import type { OffsetRecord } from '../topic-keys.ts'
+import { GroupKeys, groupsPrefix, topicPrefix, topicsPrefix, writerKeys } from '../topic-keys.ts'
 import { covers } from '../../../server/migration/marker.ts'
 import { checkHandOver, handOver } from './hand-over.ts'
 import { PartitionMover } from './partition-mover.ts'
@@ -20,7 +21,6 @@ const withoutTopics = 'To move only the keys, leave the topics out (--without-to
 export class TopicMover implements LogMover {
   readonly #options: TopicMoverOptions
   #logs: { from?: Log | undefined; to?: Log | undefined } = {}
-  #hasWarned = false
 
   constructor(options: TopicMoverOptions) {
     this.#options = options
@@ -104,13 +104,8 @@ export class TopicMover implements LogMover {
         if (log.capabilities.transactions === 'markers' && isAlthingError(error, 'incompatible-peer'))
           return []
         if (!isAlthingError(error, 'permission-denied')) throw error
-        // Rights that were enough to move a store must stay so.
-        if (!this.#hasWarned)
-          process.emitWarning(
-            `the migration skips topics, because permission to list them was denied: ${error.message}`,
-          )
-        this.#hasWarned = true
-        return []
+        if (!covers(range, topicsPrefix) && !range.key.startsWith(topicsPrefix)) return []
+        throw refusal('permission-denied', `cannot list the topics: ${error.message}. ${withoutTopics}`)
       })
       return found ?? []
     })
