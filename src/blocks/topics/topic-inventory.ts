@@ -15,6 +15,7 @@ export const topicInventory: BlockData = {
       rewrite: async ({ key }) => ({ key }),
     },
     { prefix: '/althing/topics/*/configured/', lifetime: 'durable', decode: recordIn },
+    { prefix: '/althing/topics/*/feeds/*/late/', lifetime: 'durable', decode: recordIn },
     { prefix: '/althing/topics/*/dead/', lifetime: 'durable', decode: recordIn },
     { prefix: '/althing/topics/*/replays/', lifetime: 'durable', decode: recordIn },
     { prefix: '/althing/topics/_writers/*/decision', lifetime: 'durable', decode: recordIn },

@@ -6,15 +6,17 @@ import {
   type KeySpan,
   textFromByteString,
 } from '../../../core/base/bytes.ts'
+import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { logLimits } from '../../../core/contracts/log.ts'
 import type { KeyValue, WatchBatch, WatchEvent } from '../../../core/contracts/store.ts'
-import { pause } from '../../../core/contracts/waiting.ts'
+import { pause, untilAborted } from '../../../core/contracts/waiting.ts'
 import type { ExclusiveHold } from '../../../core/block/exclusive-hold.ts'
 import { staleToken } from '../../../core/block/fencing.ts'
-import { putJson, readKeys, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
+import { deleteKey, putJson, readKeys, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
 import { inChunks } from '../../../core/messages/in-chunks.ts'
+import { throughOutages } from '../outages.ts'
 import type { TopicAccess } from '../topic-access.ts'
 import type { Topic } from '../topic.ts'
 import type { NewTopicMessage } from '../topic-types.ts'
@@ -29,6 +31,8 @@ export interface FeedTermParts {
   readonly lingerMs: number
   /** Of the saved position. */
   readonly key: ByteString
+  /** Lists of keys that a deposed term may have published after its successor. */
+  readonly late: KeySpan
   readonly hold: ExclusiveHold
   /** Ends the term. */
   readonly signal: AbortSignal
@@ -66,6 +70,7 @@ const idleRevisions = 100
 export class FeedTerm {
   readonly #parts: FeedTermParts
   #position: Position = {}
+  #repairAtMs = 0
 
   constructor(parts: FeedTermParts) {
     this.#parts = parts
@@ -93,6 +98,7 @@ export class FeedTerm {
         if (batch.kind !== 'created') reached = batch.revision
       }
       await this.#follow(changes.filter(isNew), reached)
+      if (changes.length === 0 || access.world.clock.monotonicMs() >= this.#repairAtMs) await this.#repair()
       progressed()
       if (lingerMs > 0 && changes.length > 0) await pause(access.world, lingerMs, signal)
     }
@@ -168,10 +174,45 @@ export class FeedTerm {
       )
     else {
       if (!hold.isHeld) throw staleToken(hold.fence)
-      await topic.publishMany(messages, { signal })
-      await hold.txn({ then: [putJson(key, saved)] }, { signal })
+      const publishing = topic.publishMany(messages)
+      await untilAborted(publishing, signal)
+        .then(() => hold.txn({ then: [putJson(key, saved)] }, { signal }))
+        .catch((error: unknown) => {
+          void throughOutages(access.world, access.closing, () => this.#noteLate(publishing, changes)).catch(
+            (failure: unknown) =>
+              reportFailure(access.world, 'could not ask a change feed to repair late messages', failure),
+          )
+          throw error
+        })
     }
     this.#position = position
+  }
+
+  /** If a successor has begun before these messages were stored, they may hide its newer ones. */
+  async #noteLate(publishing: Promise<unknown>, changes: readonly Change[]): Promise<void> {
+    const { access, hold, key, late } = this.#parts
+    await publishing.catch(() => {})
+    const [found] = await readKeys(access.store, [key])
+    if (found === undefined || recordIn<SavedPosition>(found).token === hold.fence.token) return
+    const keys = [...new Set(changes.map((change) => change.key))]
+    for (const [i, chunk] of [...inChunks(keys, ({ length }) => length, { bytesMax: 100_000 })].entries())
+      await access.store.txn({ then: [putJson(`${late.key}${hold.fence.token}-${i}`, chunk)] })
+  }
+
+  /** Publishes the present state of late keys. A key with a change yet to be published needs no repair. */
+  async #repair(): Promise<void> {
+    const { access, late, signal } = this.#parts
+    const { revision = 0 } = this.#position
+    this.#repairAtMs = access.world.clock.monotonicMs() + progressMs
+    if ((await access.catalog.log()).capabilities.transactions === 'markers') return
+    for (const note of (await readWholeRange(access.store, late, { signal })).kvs) {
+      for (const key of recordIn<ByteString[]>(note)) {
+        const [kv] = await readKeys(access.store, [key], { signal })
+        const change = kv === undefined ? { key, revision } : changeOf({ type: 'put', kv })
+        if (change.revision <= revision) await this.#commit([change], this.#position)
+      }
+      await access.store.txn({ then: [deleteKey(note.key)] }, { signal })
+    }
   }
 
   /** A change that no message can hold stops the feed, until its key is mended. */

@@ -193,6 +193,32 @@ describe('a feed', () => {
       await untilChanges(app, topics, ['ann=1', 'ann=1'])
     }))
 
+  test('repairs the keys that its predecessor published late', () =>
+    simulate(async (app) => {
+      const [store, topics] = [new TypedStore(app.store), topicsOf(app)]
+      const feedWith = (delayMs: number) => {
+        const openLog = changedLog(app, (log) => ({
+          capabilities: { ...log.capabilities, transactions: 'none' },
+          append: (...call) => sleep(app.world, delayMs).then(() => log.append(...call)),
+        }))
+        return topicsOf({ ...app, openLog }).feed('users', users)
+      }
+      await app.store.txn({ then: [putJson('/users/ann', 1), putJson('/users/bob', 1)] })
+      const slow = feedWith(4_000)
+      await sleep(app.world, 500)
+      await slow.close()
+      await store.put('/users/ann', 2)
+      await store.delete('/users/bob')
+      feedWith(0)
+      await sleep(app.world, 15_000)
+      expect(await changes(topics)).toEqual(['ann=2', 'ann=1', 'bob=1', 'ann=2', 'bob'])
+
+      const key = '/althing/topics/users/feeds/%2Fusers%2F/late/7-0'
+      await app.store.txn({ then: [{ op: 'put', key, value: Buffer.from('["/users/ann"]') }] })
+      await sleep(app.world, 25_000)
+      expect((await changes(topics)).slice(5)).toEqual(['ann=2'])
+    }))
+
   test('of the whole store comes to rest', () =>
     simulate(async (app) => {
       const [store, topics] = [new TypedStore(app.store), topicsOf(app)]
@@ -223,6 +249,22 @@ describe('a feed', () => {
 })
 
 describe('a sink', () => {
+  test.each([
+    ['/users/copy', 'conflict', '/users/copy/users/ann'],
+    ['/', undefined, '//users/ann'],
+  ])('under %s copies a feed once, and fails with %s', (prefix, code, copy) =>
+    simulate(async (app) => {
+      const [store, topics] = [new TypedStore(app.store), topicsOf(app)]
+      await store.put('/users/ann', 1)
+      topics.feed('users', users)
+      const sink = topics.sink('users', { prefix })
+      await sleep(app.world, 3_000)
+      expect((sink.failure as AlthingError | undefined)?.code).toBe(code)
+      const { items } = await store.list(`${prefix}/`)
+      expect(items.map(({ key }) => key)).toEqual([copy])
+    }),
+  )
+
   test('writes each message once while its processes are killed', () =>
     simulate(async (app, bed) => {
       const [store, topic] = [

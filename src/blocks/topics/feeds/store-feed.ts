@@ -64,6 +64,7 @@ export function startFeed(access: TopicAccess, name: string, options: FeedOption
     lingerMs: durationArgument('linger', linger),
     range: prefixRange(byteStringFromText(prefix)),
     key: `${keys}position`,
+    late: prefixRange(`${keys}late/`),
   }
   return new Runner(access, what, signal, async (stopped, progressed) => {
     await catalog.find(name, wanted, { signal: stopped })

@@ -1,11 +1,14 @@
+import { prefixRange } from '../../../core/base/bytes.ts'
 import type { Duration } from '../../../core/base/duration.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { limitsOf } from '../../../core/contracts/store.ts'
-import { checkedName, leaseTtlMs } from '../../../core/block/names.ts'
+import { checkedName, leaseTtlMs, nameOfSegment } from '../../../core/block/names.ts'
 import { bytesCodec } from '../../../core/store/codecs.ts'
 import { inChunks } from '../../../core/messages/in-chunks.ts'
 import { Runner } from '../runner.ts'
 import type { TopicAccess } from '../topic-access.ts'
+import { topicPrefix } from '../topic-keys.ts'
 import type { TopicMessage } from '../topic-types.ts'
 import type { TopicTransaction } from '../transaction-draft.ts'
 import { checkUserPrefix, ownPrefix } from './user-prefix.ts'
@@ -43,15 +46,29 @@ export function startSink(access: TopicAccess, name: string, options: SinkOption
     options.signal,
     async (signal, progressed) => {
       const consumer = topic.consume(group, { ttl, signal })
-      for await (const batch of consumer.batches())
+      for await (const batch of consumer.batches()) {
+        if (batch.messages.some(({ key }) => key?.startsWith(prefix))) await refuseLoop(access, name, prefix)
         for (const messages of inChunks(batch.messages, bytesOf, limits)) {
           const write = (tx: TopicTransaction): void =>
             messages.forEach((each) => keep(access, tx, prefix, each))
           await consumer.transaction({ ...batch, messages }, write, { signal })
           progressed()
         }
+      }
     },
   )
+}
+
+/** Rejects with `conflict` if a running feed publishes the sink's keys to the sink's topic. */
+async function refuseLoop({ store }: TopicAccess, topic: string, prefix: string): Promise<void> {
+  const feeds = prefixRange(`${topicPrefix(topic)}feeds/`)
+  for (const { key } of (await store.range({ ...feeds, keysOnly: true })).kvs) {
+    const [segment = '', kind] = key.slice(feeds.key.length).split('/')
+    const fed = nameOfSegment(segment)
+    const problem = `the feed of ${fed} publishes this sink's copies to '${topic}' again, without end`
+    if (kind === 'runner' && (prefix + fed).startsWith(fed))
+      throw refusal('conflict', `${problem}; give the sink a prefix outside ${fed}`, { topic, prefix })
+  }
 }
 
 function keep({ store, world }: TopicAccess, tx: TopicTransaction, prefix: string, message: Message): void {
