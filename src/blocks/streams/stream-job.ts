@@ -22,7 +22,7 @@ export class StreamJob implements AsyncDisposable {
   readonly name: string
   /**
    * Resolves when the job finishes or is stopped, or this process leaves it. Rejects with `failed` if a bad
-   * event fails the job.
+   * event fails the job, or with `conflict` if partitions are added to a source.
    */
   readonly done: Promise<void>
   readonly #isBatch: boolean
@@ -49,15 +49,17 @@ export class StreamJob implements AsyncDisposable {
     const { signal } = job.settings
     const leave = (): void => void this.close()
     const ended = sharedAbortController()
+    const sources = job.stages.flatMap(({ inputs }) => inputs.map((input) => input?.source.topic.name))
     for (const { settings } of job.found.values())
-      parts.topics.catalog.follow(settings, ended.signal, ({ name: topic }) =>
-        parts.world.logger.log(
-          'error',
-          'partitions were added to a topic, but a stream job keeps using only the original ones; start a new job to use them all',
-          { job: this.name, topic },
-        ),
-      )
-    this.done = detached(() => this.#run(parts, job)).finally(() => {
+      if (!this.#isBatch && sources.includes(settings.name))
+        parts.topics.catalog.follow(settings, ended.signal, ({ name: topic }) => {
+          const message = `partitions were added to '${topic}', and the results of the stream job '${this.name}' would lack their events; start a new job, or remove this one and run it again`
+          this.#leaving.abort(refusal('conflict', message, { job: this.name, topic }))
+        })
+    this.done = detached(async () => {
+      await this.#run(parts, job)
+      if (isAlthingError(this.#leaving.signal.reason, 'conflict')) throw this.#leaving.signal.reason
+    }).finally(() => {
       signal?.removeEventListener('abort', leave)
       ended.abort()
     })
