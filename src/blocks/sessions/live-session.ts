@@ -62,6 +62,8 @@ export class LiveSession<State> implements Session<State> {
   #received: number
   /** Of which the client may be told, as it will not have to send it again. */
   #safe: number
+  /** Messages whose handler threw, while the client may still await their acknowledgement. */
+  #failed: readonly number[] | undefined
   /** Numbers of messages to the client: the last that may go out, and the last that did on this connection. */
   #released: number
   #sent: number
@@ -84,6 +86,7 @@ export class LiveSession<State> implements Session<State> {
     this.user = record.user
     this.state = record.state as State
     this.#received = this.#safe = record.received
+    this.#failed = record.failed
     const limits = { messages: keeper.maxPending, characters: unreceivedCharactersMax }
     this.#kept = new KeptMessages(limits, record.sent, record.messages)
     this.#released = record.sent
@@ -135,7 +138,8 @@ export class LiveSession<State> implements Session<State> {
     this.#link = link
     link.attach({ frame: (frame) => this.#hear(frame), closed: (code) => this.#left(link, code) })
     const { spreadMs, quietMs } = this.#keeper
-    link.send({ type: 'opened', session: this.#secret, isNew, received: this.#safe, spreadMs, quietMs })
+    const progress = { received: this.#safe, failed: this.#failed }
+    link.send({ type: 'opened', session: this.#secret, isNew, ...progress, spreadMs, quietMs })
     this.#sent = this.#kept.received
     this.#release(this.#released)
   }
@@ -143,7 +147,7 @@ export class LiveSession<State> implements Session<State> {
   /** Tells the client what was received; also that the worker is there. */
   tell(): void {
     const { spreadMs } = this.#keeper
-    this.#link?.send({ type: 'received', number: this.#safe, spreadMs })
+    this.#link?.send({ type: 'received', number: this.#safe, spreadMs, failed: this.#failed })
   }
 
   /** Takes no more messages once the one at work is done. False when that takes longer than `patienceMs`: then it goes on. */
@@ -170,7 +174,7 @@ export class LiveSession<State> implements Session<State> {
   record(): SessionRecord {
     const { user, state, epoch } = this
     const { last, all } = this.#kept
-    return { user, state, received: this.#received, sent: last, messages: all, epoch }
+    return { user, state, received: this.#received, sent: last, messages: all, epoch, failed: this.#failed }
   }
 
   /** It is here no more. Its client is still connected. */
@@ -274,18 +278,11 @@ export class LiveSession<State> implements Session<State> {
       const place = { name, session: this.id, number, opener: this.#link?.opener }
       await detached(() => receiveTraced(place, () => this.#keeper.receive(this, data)))
     } catch (error) {
-      logUserError(
-        world,
-        'error',
-        'the receive handler of a session threw; continuing with the next message',
-        error,
-        {
-          name,
-          session: this.id,
-          number,
-        },
-      )
+      const text = 'the receive handler of a session threw; continuing with the next message'
+      logUserError(world, 'error', text, error, { name, session: this.id, number })
+      this.#failed = [...(this.#failed ?? []), number].slice(-inFlightMax.messages)
     }
+    if (number - (this.#failed?.at(-1) ?? number) >= inFlightMax.messages) this.#failed = undefined
     this.#waiting.shift()
     this.#waitingCharacters -= message.characters
     this.#received = number

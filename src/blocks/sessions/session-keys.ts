@@ -30,6 +30,11 @@ export class SessionKeys {
     return `${recordsPrefix}${this.#name}/${id}`
   }
 
+  /** The parts of a record that one value cannot hold. The record's key then has their number. */
+  parts(id: string): KeySpan {
+    return prefixRange(`${this.record(id)}/`)
+  }
+
   /** Sessions that a worker is asked to give up. */
   requests(worker: string): KeySpan {
     return prefixRange(`${requestsPrefix}${this.#name}/${worker}/`)

@@ -3,9 +3,9 @@
  *
  *     client                                        worker
  *     open { version, session?, received } ───────▶
- *            ◀─────── opened { session, isNew, received, spreadMs, quietMs }
+ *            ◀─────── opened { session, isNew, received, spreadMs, quietMs, failed? }
  *     message { number, data }             ◀──────▶ message { number, data }
- *     received { number }                  ◀──────▶ received { number, spreadMs }
+ *     received { number }                  ◀──────▶ received { number, spreadMs, failed? }
  *
  * Both sides number their messages from 1, keep them until the other has `received` them, and send the rest again on the next connection.
  */
@@ -54,6 +54,7 @@ export interface OpenedFrame {
   readonly spreadMs: number
   /** Either side sends something at least three times within this time, and takes the other for dead after it. */
   readonly quietMs: number
+  readonly failed?: readonly number[] | undefined
 }
 
 export interface MessageFrame {
@@ -66,6 +67,8 @@ export interface ReceivedFrame {
   readonly type: 'received'
   readonly number: number
   readonly spreadMs?: number
+  /** Recent messages whose handler threw. The client reports those that it still keeps. */
+  readonly failed?: readonly number[] | undefined
 }
 
 export type ClientFrame = OpenFrame | MessageFrame | ReceivedFrame

@@ -1,9 +1,10 @@
 import type { ProcessRecord } from '../../core/base/version.ts'
 import { anySignal } from '../../core/base/any-signal.ts'
-import { equalBytes, bytesFromText } from '../../core/base/bytes.ts'
+import { equalBytes, bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
 import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { Compare, KeyValue, Operation, Store, TxnReply, TxnRequest } from '../../core/contracts/store.ts'
+import { limitsOf } from '../../core/contracts/store.ts'
 import { resultJson, valueDialects } from '../../core/contracts/values.ts'
 import { retry } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -13,6 +14,7 @@ import type { EntryLeases } from '../../core/leases/entry-leases.ts'
 import { writtenAt } from '../../core/block/key-operations.ts'
 import { randomId } from '../../core/block/names.ts'
 import { followRange } from '../../core/block/range-follower.ts'
+import { readWholeRange } from '../../core/block/range-pages.ts'
 import type { SessionKeys } from './session-keys.ts'
 import { version } from '../../core/base/version.ts'
 
@@ -25,6 +27,7 @@ export interface SessionRecord {
   /** The number of the last message to the client, and those that it may not have, as JSON. */
   readonly sent: number
   readonly messages: readonly string[]
+  readonly failed?: readonly number[] | undefined
   /** Of the worker that wrote it. */
   readonly epoch: number
 }
@@ -59,6 +62,8 @@ export interface SessionStoreParts {
 }
 
 const backoff = { minMs: 20, maxMs: 500 }
+/** Clients can make a state grow, and must not fill the store with it. */
+const movedBytesMax = 32 * 1024 * 1024
 
 /**
  * Who has a session, and what it is while nobody has. There is one record or one owner, and a transaction makes the one of the other, so that no two workers ever go on from the same state. A durable
@@ -77,7 +82,15 @@ export class SessionStore {
     const [owner, record] = (await store.txn({ then: reads }, { signal })).replies.map((reply) =>
       reply.op === 'range' ? reply.kvs[0] : undefined,
     )
-    return { ...placed('owner', owner), ...placed('record', record) }
+    // The key of a record in parts holds only their number.
+    if (owner !== undefined || record === undefined || record.value.length > 4)
+      return { ...placed('owner', owner), ...placed('record', record) }
+    const { kvs } = await readWholeRange(store, keys.parts(id), { signal })
+    if (kvs.length === Number(textFromBytes(record.value)))
+      return placed('record', { ...record, value: Buffer.concat(kvs.map(({ value }) => value)) })
+    // Another worker has taken it, or a part has expired.
+    const compare = [writtenAt(record.key, record.modRevision)]
+    return (await store.txn({ compare }, { signal })).succeeded ? {} : await this.read(id, signal)
   }
 
   /** A new session. Rejects when the store cannot be reached. */
@@ -96,8 +109,8 @@ export class SessionStore {
     isDurable: boolean,
   ): Promise<Ownership | undefined> {
     const { key, modRevision } = from.kv
-    const isSame: Compare = { target: 'modRevision', key, op: '=', value: modRevision }
-    return await this.#own(id, from.entry.user, [isSame], isDurable ? [] : [{ op: 'delete', key }])
+    const taken: Operation[] = isDurable ? [] : [{ op: 'delete', key, end: this.#parts.keys.parts(id).end }]
+    return await this.#own(id, from.entry.user, [writtenAt(key, modRevision)], taken)
   }
 
   /** After the lease was lost while the session lived on in memory. Nobody can have taken it, as there was no record. */
@@ -134,7 +147,7 @@ export class SessionStore {
     const { keys, worker } = this.#parts
     let isClean = false
     try {
-      const value = recordBytes(record)
+      const value = await this.#inParts(id, fence, recordBytes(record))
       const reply = await this.#txn(async () => ({
         compare: [fenceCompare(fence)],
         then: [
@@ -234,6 +247,18 @@ export class SessionStore {
       void share.release().catch(() => {})
       throw error
     }
+  }
+
+  /** Stores a large record in parts, and returns the value for the record's key. */
+  async #inParts(id: string, fence: Fence, value: Uint8Array): Promise<Uint8Array> {
+    const size = limitsOf(this.#parts.store.capabilities).valueBytesMax
+    if (value.length <= size || value.length > movedBytesMax) return value
+    const count = Math.ceil(value.length / size)
+    for (let i = 0; i < count; i++) {
+      const part = () => this.#put(`${id}/${1_000 + i}`, value.subarray(i * size, (i + 1) * size))
+      await this.#txn(async () => ({ compare: [fenceCompare(fence)], then: [await part()] }))
+    }
+    return bytesFromText(String(count))
   }
 
   async #put(id: string, value: Uint8Array): Promise<Operation> {

@@ -348,7 +348,7 @@ describe('limits', () => {
   test.each([
     { durable: true, what: 'too large', count: 'x'.repeat(1024 * 1024) },
     { durable: true, what: 'no JSON', count: 2n ** 1024n },
-    { durable: false, what: 'too large', count: 'x'.repeat(1024 * 1024) },
+    { durable: false, what: 'too large', count: 'x'.repeat(32 * 1024 * 1024) },
     { durable: false, what: 'no JSON', count: 2n ** 1024n },
   ])('a session whose state is $what begins anew (durable: $durable)', async ({ durable, count }) => {
     const { sessions, world } = await openStore()

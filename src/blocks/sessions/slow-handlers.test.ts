@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest'
-import { type App, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
+import { type App, keysUnder, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { type PlainSocket, SessionSocket } from './client/session-socket.ts'
+import { sessionIdOf } from './session-keys.ts'
 import { SessionService } from './session-service.ts'
 import type { Sessions, SessionsOptions } from './session-types.ts'
 
@@ -35,7 +36,7 @@ class SocketEnd {
 }
 
 /** A client in virtual time, which connects to whichever worker `entrance` has at the moment. */
-function connect({ world }: App, entrance: { worker: Sessions<number> }) {
+function connect({ world }: App, entrance: { worker: Pick<Sessions<never>, 'accept'> }) {
   const ends: SocketEnd[] = []
   class Socket extends SocketEnd implements PlainSocket {
     constructor() {
@@ -49,6 +50,7 @@ function connect({ world }: App, entrance: { worker: Sessions<number> }) {
   const socket = new SessionSocket('ws://worker', { WebSocket: Socket }, world)
   const heard: unknown[] = []
   socket.addEventListener('message', ({ data }) => heard.push(data))
+  socket.addEventListener('failure', ({ data }) => heard.push(`failed: ${String(data)}`))
   socket.addEventListener('restart', () => heard.push('restart'))
   socket.addEventListener('close', ({ code }) => heard.push(`closed with ${code}`))
   return { socket, heard, cut: () => ends.splice(0).forEach((end) => end.close(1006)) }
@@ -160,3 +162,68 @@ test('either side refuses a message that JSON would damage, and a worker refuses
     expect(sessions.size).toBe(1)
     expect(() => sessions.accept(new SocketEnd(app.world), { user: { id: 1 } as never })).toThrow("user's id")
   }))
+
+test.each([false, true])('a client hears once of each message whose handler threw (durable: %s)', (durable) =>
+  simulate(async (app) => {
+    const receive: SessionsOptions<number>['receive'] = async (session, data) => {
+      await sleep(app.world, 500)
+      if (data !== 'good') throw new Error('a secret')
+      session.send('done')
+    }
+    const entrance = { worker: worker(app, { durable, receive }) }
+    const { socket, heard, cut } = connect(app, entrance)
+    socket.send('bad')
+    await sleep(app.world, 1_000)
+    expect(heard).toEqual(['failed: bad'])
+    socket.send('worse')
+    await sleep(app.world, 100)
+    entrance.worker = worker(app, { durable, receive })
+    cut()
+    socket.send('good')
+    await sleep(app.world, 10_000)
+    expect(heard).toEqual(['failed: bad', 'failed: worse', 'done'])
+  }),
+)
+
+test('a state that one value cannot hold moves in parts, and leaves none behind', () =>
+  simulate(async (app) => {
+    const large = 'aé'.repeat(800_000)
+    const open = () =>
+      new SessionService(app).open('chat', {
+        state: () => large,
+        receive: (session) => session.send(session.state === large),
+      })
+    const first = open()
+    const entrance = { worker: first }
+    const { socket, heard } = connect(app, entrance)
+    await sleep(app.world, 1_000)
+    entrance.worker = open()
+    expect(await first.drain({ over: 0 })).toEqual({ moved: 1, lost: 0 })
+    socket.send('same?')
+    await sleep(app.world, 2_000)
+    expect([heard, await keysUnder(app.store, '/althing/sessions/records/')]).toEqual([[true], []])
+  }))
+
+test.each([
+  ['2', { isNew: false, received: 4, failed: [3] }],
+  ['3', { isNew: true, received: 0 }],
+])('opens a stored record of %s parts, if it has them all', (count, opened) =>
+  simulate(async (app) => {
+    const key = `/althing/sessions/records/chat/${sessionIdOf('secret')}`
+    const stored = {
+      '': count,
+      '/1000': '{"state":7,"received":4,"sent":0,',
+      '/1001': '"messages":[],"epoch":2,"failed":[3]}',
+    }
+    for (const [end, text] of Object.entries(stored))
+      await app.store.txn({ then: [{ op: 'put', key: key + end, value: Buffer.from(text) }] })
+    const [client, server] = [new SocketEnd(app.world), new SocketEnd(app.world)]
+    const frames: unknown[] = []
+    server.other = client
+    client.addEventListener('message', ({ data }: { data: string }) => frames.push(JSON.parse(data)))
+    worker(app).accept(server)
+    server.tell('message', { data: '{"type":"open","version":1,"session":"secret","received":0}' })
+    await sleep(app.world, 1_000)
+    expect(frames).toMatchObject([opened])
+  }),
+)

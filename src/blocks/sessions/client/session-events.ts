@@ -1,9 +1,9 @@
-/** Fired for each JSON message from the server. */
+/** Fired for each JSON message from the server, and as `failure` for one of the client's that failed. */
 export class SessionMessageEvent extends Event {
   readonly data: unknown
 
-  constructor(data: unknown) {
-    super('message')
+  constructor(data: unknown, type: 'message' | 'failure' = 'message') {
+    super(type)
     this.data = data
   }
 }

@@ -59,6 +59,7 @@ interface SessionSocketEvents {
   readonly message: SessionMessageEvent
   readonly connection: SessionConnectionEvent
   readonly restart: SessionRestartEvent
+  readonly failure: SessionMessageEvent
   readonly close: SessionCloseEvent
 }
 
@@ -101,6 +102,8 @@ export class SessionSocket extends EventTarget {
    * Fired when a new session replaces a lost one, because its worker crashed or the client was away too long.
    */
   onrestart: ((event: SessionRestartEvent) => void) | null = null
+  /** Fired for a message on which the server's `receive` threw. It is not sent again. */
+  onfailure: ((event: SessionMessageEvent) => void) | null = null
   /** Fired once, when the session has ended. */
   onclose: ((event: SessionCloseEvent) => void) | null = null
   readonly #url: string | (() => string | Promise<string>)
@@ -260,7 +263,7 @@ export class SessionSocket extends EventTarget {
     this.#emit(new SessionMessageEvent(frame.data), this.onmessage)
   }
 
-  #opened({ session, isNew, received, spreadMs, quietMs }: OpenedFrame): void {
+  #opened({ session, isNew, received, spreadMs, quietMs, failed }: OpenedFrame): void {
     const isRestart = isNew && this.#session !== undefined
     const lost = isRestart ? this.#kept.all.map((text) => parseExactJson(text)) : []
     if (isRestart) {
@@ -271,7 +274,7 @@ export class SessionSocket extends EventTarget {
     this.#failures = 0
     this.#spreadMs = spreadMs
     this.#toldReceived = this.#received
-    this.#kept.acknowledge(received)
+    const failures = this.#acknowledge(received, failed)
     this.#sent = this.#kept.received
     this.#beat(quietMs / 3)
     this.#isConnected = true
@@ -281,13 +284,21 @@ export class SessionSocket extends EventTarget {
     }
     this.#emit(new SessionConnectionEvent(true), this.onconnection)
     if (isRestart) this.#emit(new SessionRestartEvent(lost), this.onrestart)
+    for (const event of failures) this.#emit(event, this.onfailure)
     this.#pump()
   }
 
-  #acknowledged({ number, spreadMs }: ReceivedFrame): void {
-    this.#kept.acknowledge(number)
+  #acknowledged({ number, spreadMs, failed }: ReceivedFrame): void {
     this.#spreadMs = spreadMs ?? this.#spreadMs
+    for (const event of this.#acknowledge(number, failed)) this.#emit(event, this.onfailure)
     this.#pump()
+  }
+
+  #acknowledge(number: number, failed: unknown): SessionMessageEvent[] {
+    const kept = this.#kept
+    const texts = Array.isArray(failed) ? failed.flatMap((n) => (n <= number && kept.textOf(n)) || []) : []
+    kept.acknowledge(number)
+    return texts.map((text) => new SessionMessageEvent(parseExactJson(text), 'failure'))
   }
 
   /** Sends what may be sent now. */
