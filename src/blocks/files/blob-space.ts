@@ -1,7 +1,7 @@
 import { detached } from '../../core/base/async-context.ts'
 import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import type { BlobBody, Blobs, PutBlobOptions } from '../../core/contracts/blobs.ts'
-import { AlthingError } from '../../core/contracts/errors.ts'
+import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { fileBlobsPrefix } from '../../core/contracts/file-marks.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
@@ -135,11 +135,12 @@ export class BlobSpace {
       const bucket = await this.bucket()
       await assertRightBlobs(store, bucket, signal)
       // A short program ends before its first collection.
-      await bucket.pairing
-        ?.renew()
-        .catch((error: unknown) =>
-          reportFailure(world, 'could not confirm that the blobs belong to this store', error),
-        )
+      await bucket.pairing?.renew().catch((error: unknown) => {
+        const message = `${bucket.blobs.place} is an old copy of the blob storage that this store uses. Correct the option blobs, or run \`althing files adopt\` if the original is gone`
+        if (isAlthingError(error) && error.details?.['isOldCopy'])
+          throw refusal('conflict', message, { reason: 'wrong-blobs' })
+        reportFailure(world, 'could not confirm that the blobs belong to this store', error)
+      })
     } else {
       this.#current.isRetired = true
       if (this.#current.underWay === 0) void this.#end(this.#current)

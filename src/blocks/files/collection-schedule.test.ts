@@ -3,7 +3,8 @@ import { overriding, simulate, sleep } from '../../core/block/test-bed.test-supp
 import type { Blobs } from '../../core/contracts/blobs.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import { clientOn } from '../althing.ts'
-import { type FileBed, patterned, withFiles } from './files.test-support.ts'
+import { BlobFolder } from './adapters/folder/blob-folder.ts'
+import { type FileBed, patterned, replacing, withFiles } from './files.test-support.ts'
 
 const soon = { keepDeletedFor: '20s', collectEvery: '5s' } as const
 
@@ -83,3 +84,41 @@ test.each(['work', 'read'] as const)('a new serverless instance collects when it
     expect(await count()).toBe(0)
   }),
 )
+
+test('a removed file leaves a pack that is mostly in use within two weeks, or at once with collect', () =>
+  withOnly(async (bed) => {
+    let aheadMs = 0
+    const { clock } = bed.world
+    const wallMs = () => clock.wallMs() + aheadMs
+    const files = bed.another({
+      ...soon,
+      world: { ...bed.world, clock: { wallMs, monotonicMs: () => clock.monotonicMs() } },
+    })
+    await Promise.all([0, 1, 2, 3, 4].map((i) => files.write(`/${i}`, patterned(20, i))))
+    await files.remove('/0')
+    await sleep(bed.world, 40_000)
+    expect(await bed.sizes()).toEqual([100])
+    aheadMs = 14 * 86_400_000
+    await sleep(bed.world, 15_000)
+    expect(await bed.sizes()).toEqual([80])
+    await files.remove('/1')
+    aheadMs += 60_000
+    await files.collect()
+    expect([await bed.sizes(), await files.read('/4')]).toEqual([[60], patterned(20, 4)])
+  }))
+
+test('an old copy of the blobs refuses writes while the original is in use', () =>
+  withOnly(async (bed) => {
+    const original = bed.another(soon, { place: 's3://files' })
+    await original.write('/a', patterned(70))
+    const copy = await (await BlobFolder.open(bed.world)).openBlobs()
+    for (const { key } of (await bed.blobs.list()).blobs) await copy.put(key, (await bed.blobs.get(key)).body)
+    await sleep(bed.world, 150_000)
+    const openBlobs = async () => replacing(copy, { place: 's3://copy' })
+    const misled = bed.another({ ...soon, openBlobs })
+    await expect(misled.write('/b', 'b')).rejects.toMatchObject({ details: { reason: 'wrong-blobs' } })
+    expect(await misled.read('/a')).toEqual(patterned(70))
+    await original.close()
+    await sleep(bed.world, 300_000)
+    await misled.write('/b', 'b')
+  }))

@@ -5,6 +5,7 @@ import { grouped } from '../../core/base/grouped.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import { type KeyValue, limitsOf, type Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
+import { digestOf } from '../../core/block/digest.ts'
 import { isPresent, writtenAt } from '../../core/block/key-operations.ts'
 import { randomId } from '../../core/block/names.ts'
 import { blockName, ownersOf } from './blob-names.ts'
@@ -34,6 +35,8 @@ export interface CollectorParts {
 }
 
 const sweepEveryMs = 24 * 3_600_000
+/** A pack that holds bytes of removed files is rewritten this often, however few they are. */
+const purgeEveryMs = 14 * sweepEveryMs
 const postponed =
   "garbage collection of files waits for up to five minutes: the store's server has changed, so this may be a clone"
 
@@ -77,11 +80,24 @@ export class Collector {
     await this.#sweepEndedSessions()
     // A paused writer may store a blob after its session has been swept.
     const [swept] = await readKeys(this.#store, [fileKeys.swept], this.#signal)
-    if (sweepsAll || !(Math.abs(nowMs - Number(swept && textFromBytes(swept.value))) < sweepEveryMs)) {
+    const sweptMs = sweepsAll ? Number.NaN : Number(swept && textFromBytes(swept.value))
+    if (!(Math.abs(nowMs - sweptMs) < sweepEveryMs)) {
+      await this.#purge(sweptMs, nowMs)
       await this.#sweep('')
       const value = bytesFromText(String(nowMs))
       await this.#store.txn({ then: [{ op: 'put', key: fileKeys.swept, value }] }, { signal: this.#signal })
     }
+  }
+
+  /** Each pack has its own day in the period, which spreads the writes. Without `sweptMs`, all are due. */
+  async #purge(sweptMs: number, nowMs: number): Promise<void> {
+    for await (const kvs of pagesOf(this.#store, fileKeys.uploads, { signal: this.#signal }))
+      for (const { key, value } of kvs) {
+        if (value.length === 0 || !hasRemains(decodePack(value))) continue
+        const period = (atMs: number) =>
+          Math.floor(atMs / purgeEveryMs + Number(`0x${digestOf(key).slice(0, 2)}`) / 256)
+        if (period(sweptMs) !== period(nowMs)) await this.#tried(() => this.#freeSlots(lastPartOf(key)))
+      }
   }
 
   async #collect(span: KeySpan): Promise<void> {
@@ -147,7 +163,8 @@ export class Collector {
     )
   }
 
-  async #freeSlots(upload: string, freed: ReadonlySet<number>): Promise<void> {
+  /** Without `freed`, it erases the slots that are free already. */
+  async #freeSlots(upload: string, freed: ReadonlySet<number> = new Set()): Promise<void> {
     const key = fileKeys.upload(upload)
     const signal = this.#signal
     // Each round that is lost is another collector's progress, and a pack has few slots.
@@ -158,7 +175,8 @@ export class Collector {
       const slots = before.map(({ length, isFree }, slot) => ({ length, isFree: isFree || freed.has(slot) }))
       const usedBytes = slots.reduce((sum, { length, isFree }) => sum + (isFree ? 0 : length), 0)
       const pack = { blob, slots }
-      if (!this.#isCautious && usedBytes > 0 && usedBytes * 2 < offsetOf(pack, slots.length)) {
+      const isDue = freed.size === 0 ? hasRemains(pack) : usedBytes * 2 < offsetOf(pack, slots.length)
+      if (!this.#isCautious && usedBytes > 0 && isDue) {
         if (await this.#rewrite(upload, kv, pack)) return
         continue
       }
@@ -282,6 +300,10 @@ export class Collector {
       return false
     }
   }
+}
+
+function hasRemains({ slots }: Pack): boolean {
+  return slots.some(({ length, isFree }) => isFree && length > 0)
 }
 
 /** The record of a run of blocks is empty, and stands for all of them. */

@@ -22,6 +22,7 @@ export const fileKeys = {
   counter: (directory: string) => `${prefix}q/${directory}`,
   /** One for each committed upload: a pack, or a run of blocks. A blob without it belongs to no file. */
   upload: (upload: string) => fileUploadsPrefix + upload,
+  uploads: prefixRange(fileUploadsPrefix),
   /** On a lease. Uploads of the session can be committed only while it exists. */
   liveSession: (session: string) => `${prefix}l/${session}`,
   /** Outlives the session, until its stray blobs are deleted. */

@@ -417,7 +417,7 @@ export class FileService extends Service {
     )
   }
 
-  /** Runs garbage collection now, deleting expired and orphaned blobs. It also runs in the background. */
+  /** Runs garbage collection now, erasing all expired and orphaned contents. It also runs in the background. */
   async collect(options: FileCallOptions = {}): Promise<void> {
     checkOptions(options)
     await this.#within(options, (signal) => new Collector(this.#collectorParts, signal).run('all'))

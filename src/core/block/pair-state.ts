@@ -45,7 +45,7 @@ export interface PairState extends PartTraits, Record<SideName, SideView> {
 
 /** Sides are written in order. If another process was first, the phase stays, unless the write `isOptional`. */
 type PairStep =
-  | { do: 'refuse'; problem: string }
+  | { do: 'refuse'; problem: string; isOldCopy?: true }
   | { do: 'finish' | 'postpone' | 'wait' | 'take-back' | 'exclude' }
   | { do: 'claim'; side: SideName; record: PairRecord }
   | { do: 'write'; sides: readonly SideName[]; record: PairRecord; next: Phase; isOptional?: true }
@@ -66,6 +66,7 @@ export function nextStep(state: PairState): PairStep {
   const write = { do: 'write', sides: ['store', 'part'], record: now, next: 'done' } as const
   const raised = { ...now, generation: now.generation + 1 }
   if (phase === 'adopt') return { ...write, record: { ...now, former: undefined }, next: 'exclude' }
+  if (isOldCopy(reading)) return { do: 'refuse', problem: 'is an old copy of one in use', isOldCopy: true }
   const problem = problemIn(reading)
   if (problem !== undefined) return { do: 'refuse', problem }
   if (phase === 'exclude' || phase === 'advance') {
@@ -107,6 +108,14 @@ function compared(state: PairState) {
   // This store is the `former` run, so the one that took the part was a clone.
   const isBack = isStranger && isFormer && store.record?.runs?.store !== runs?.store
   return { ...state, now, lead: ours - theirs, isBack }
+}
+
+/** A part that has moved is up to date, or its original is abandoned. A clone of the store may have any copy. */
+function isOldCopy({ store, part, now, lead, atMs, isImmutable }: Reading): boolean {
+  const { record } = store
+  if (isImmutable !== true || record === undefined || part.record === undefined || lead <= 1) return false
+  const isSameStore = record.store === now.store && !isUnknown(record.runs?.store, store)
+  return isSameStore && record.part !== now.part && atMs - record.atMs < abandonedMs
 }
 
 function problemIn({ store, part, now, lead, isBack, isImmutable }: Reading): string | undefined {

@@ -86,7 +86,8 @@ export class Pairing {
       const sides = await this.#read()
       const atMs = Math.floor(world.clock.wallMs())
       const step = nextStep({ ...this.#options, ...sides, phase, claim, atMs })
-      if (step.do === 'refuse') throw diverged(`${title} ${step.problem}. ${remedy}`)
+      if (step.do === 'refuse')
+        throw diverged(`${title} ${step.problem}. ${remedy}`, step.isOldCopy && { isOldCopy: true })
       if (step.do === 'finish' || step.do === 'postpone') return step.do === 'finish'
       if (step.do === 'write') {
         let isWritten = true
