@@ -26,6 +26,8 @@ export async function recordMoved(release: Release): Promise<void> {
   const { open } = release.main
   const migrate = (...args: string[]) =>
     promisify(execFile)(process.execPath, [release.command, 'migrate', ...args, '--cut-over'])
+  const { stdout: help } = await migrate('--help')
+  const copying = help.includes('--without-seal') ? ['--without-seal'] : []
   const postgres = await PostgresServer.start()
   try {
     const original = await open(postgres.url)
@@ -36,7 +38,7 @@ export async function recordMoved(release: Release): Promise<void> {
       await withServers(
         { store: kind, log: movedStores.redis },
         async ({ store: server }, { log, ...options }) => {
-          await migrate(restored, server.url)
+          await migrate(restored, server.url, ...copying)
           const althing = await open(server.url, options)
           await althing.topics.open('t').publish(1)
           if (name === 'folder') await parkMessage(althing, release, postgres.url)

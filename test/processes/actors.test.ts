@@ -176,7 +176,7 @@ test('a restored backup and a migrated store have the state, and carry out the t
     return JSON.parse(child.lines.at(-1) ?? '') as Record<string, unknown>
   }
   await run('backup', 'all.backup')
-  await run('migrate', source.url, 'file:migrated', '--cut-over')
+  await run('migrate', source.url, 'file:migrated', '--cut-over', '--without-seal')
   deliver()
   const { clusterId } = await run(
     'restore',

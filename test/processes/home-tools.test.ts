@@ -90,7 +90,7 @@ test('homes that are groups are restored from one file, and HTTP callers keep th
   const reader = await old.access.addApplication({ blocks: ['actor-routing'] })
   const althing = await old.open({ homes: homesOf(old), timeout })
   await underLoad(althing, homesOf(old), () => run(operator, ['backup', file, '--all']))
-  expect(await run(operator, ['backup', join(folder, 'part.bak')])).toContain(
+  expect(await run(operator, ['backup', join(folder, 'part.bak'), '--group', 'default'])).toContain(
     "the home 'a' of the actor type",
   )
   await althing.close()
@@ -187,10 +187,10 @@ test('homes on PostgreSQL are backed up, restored, examined and migrated', { tag
   expect(findings).toContain("the URL of the home 'b' leads to the home 'a'")
 
   const next = await create('next')
-  expect(await run({}, ['migrate', main, next.main, '--cut-over'])).toContain(
+  expect(await run({}, ['migrate', main, next.main, '--cut-over', '--without-seal'])).toContain(
     "the home 'b' of the actor type",
   )
-  await run({}, ['migrate', homes.a, next.a, '--cut-over'])
+  await run({}, ['migrate', homes.a, next.a, '--cut-over', '--without-seal'])
   await using migrated = await open(next.main, { homes: { ...homes, a: next.a }, timeout })
   await underLoad(migrated, homes, async () => {})
   await expectEveryTellOnce(migrated)

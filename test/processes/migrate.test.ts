@@ -53,7 +53,7 @@ test('nothing is lost and nothing comes back, wherever the command was killed', 
   }
   isStopped = true
   await writing
-  const last = migrate('--cut-over')
+  const last = migrate('--cut-over', '--seal')
   expect(await last.ended).toMatchObject({ code: 0 })
   const report = JSON.parse(last.lines.at(-1) ?? '') as {
     keys: number
@@ -79,7 +79,7 @@ test('a dry run creates nothing, and it and the cut-over name the stores that st
   const folder = join(scratchFolder('migrate'), 'next')
   for (const flag of ['--dry-run', '--cut-over']) {
     expect(existsSync(folder)).toBe(false)
-    const text = await run('migrate', `${fresh.url}/orders`, `file:${folder}`, flag)
+    const text = await run('migrate', `${fresh.url}/orders`, `file:${folder}`, flag, '--without-seal')
     expect(text).toMatch(/behind:\n {2}group default: .*\n {2}sharded store accounts: /)
   }
 })

@@ -31,11 +31,11 @@ import { openExistingShards } from '../../blocks/declared-adapters.ts'
 const takes = {
   '<file>': 'file to write, or - for standard output; on PostgreSQL or with --exec, a new folder',
   '--group <name>': [
-    'group to back up, by name or number (default: the default store, with topics, sharded stores and blobs)',
+    'back up only this group, by name or number; the group default comes with topics, sharded stores and blobs',
     undefined,
     once,
   ],
-  '--all': 'back up every group',
+  '--all': 'back up every group (the default)',
   '--keep <count>':
     'treat FILE as a folder: add a timestamped backup, verify it, and delete all but the newest COUNT',
   '--node <id>': 'read from this member where it has a replica (default: a ready follower)',
@@ -93,7 +93,8 @@ async function backupInto(world: World, { file, ...options }: Typed<typeof takes
     throw refusal('not-found', `the folder ${dirname(file)} does not exist. Make it first, or mount it`)
   const url = await targetUrl(world, options)
   const node = wholeNumber('--node', options.node)
-  const { all = false, serializable = false } = options
+  const { serializable = false } = options
+  const all = options.group === undefined
   const offers = await offersOf(world, url)
   const sources = planBackup(offers, { group: options.group, all: all && !serializable, node })
   const nodes = new Map<string, NodeClient>()

@@ -62,7 +62,7 @@ async function freezeWithHomes(
     const group = groups[(await Promise.all(groups.map(({ store }) => home.isIn(store)))).indexOf(true)]
     if (group === undefined)
       gaps.push({
-        part: `${home.title} (see ${all ? '' : '--all and '}--exec)`,
+        part: `${home.title} (${all ? '' : 'omit --group, and '}see --exec)`,
         reason: all ? 'elsewhere' : 'asked',
       })
     else found.set(home.name, group)

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Command } from 'commander'
-import { invalidArgument, isAlthingError } from '../../core/contracts/errors.ts'
+import { invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { Migration, type MigrationProgress } from '../../server/migration/migration.ts'
 import { loadHomesPlugin } from '../../server/homes/homes-plugin.ts'
@@ -31,7 +31,8 @@ const takes = {
   '--without-blobs': 'leave blobs and file contents where they are; the old store must never be used again',
   '--dry-run': 'list what would move, what would stay and which guarantees would be lost, and change nothing',
   '--cut-over': 'finish the move, after all writes to the old store have stopped',
-  '--seal': 'with --cut-over, make the old store refuse writes and name the new one',
+  '--seal': 'with --cut-over, make the old store refuse writes and name the new one (default for a folder)',
+  '--without-seal': 'with --cut-over, leave the old store writable, for a copy or a rehearsal',
   '--json': 'print JSON',
 } as const
 
@@ -41,7 +42,8 @@ type Move = Pick<Migration, 'reached' | 'follow' | 'cutOver'>
 /** `althing migrate FROM TO`, until Ctrl-C; then `althing migrate FROM TO --cut-over`. */
 export function registerMigrateCommand(program: Command): void {
   const about = 'move a store to another engine while it is in use; finish with --cut-over'
-  addCommand(program, 'migrate', { about, isLocal: true, takes, run: migrate })
+  const command = addCommand(program, 'migrate', { about, isLocal: true, takes, run: migrate })
+  command.options.find(({ long }) => long === '--seal')?.conflicts('withoutSeal')
 }
 
 /** `althing unseal URL` */
@@ -63,15 +65,29 @@ async function migrate(options: MigrateOptions): Promise<void> {
   const from = await openStore(options.from, world, { mustExist: options.dryRun })
   try {
     if (holdsOnlyPart(options.to)) return await migratePart(from, options)
+    const seal = sealsSource(from, options)
     const to = await openTarget(options, world)
     try {
-      await fromStore(from, to, options)
+      await fromStore(from, to, { ...options, seal })
     } finally {
       await to.close()
     }
   } finally {
     await from.close()
   }
+}
+
+/** A wrong guess either loses writes or stops an application. Only a folder is known to be out of use, since this command has locked it. */
+function sealsSource({ raw }: Althing, options: MigrateOptions): boolean {
+  if (options.seal === true || options.withoutSeal === true) return options.seal === true
+  const canSeal = options.prefix === undefined && raw.capabilities.sharded !== true
+  if (!canSeal || options.cutOver !== true || options.dryRun === true) return false
+  if (/^(file|memory):/.test(options.from)) return true
+  throw refusal(
+    'invalid-argument',
+    '--cut-over needs --seal for a move, so that a process with the old URL gets an error, or --without-seal for a copy or a rehearsal',
+    { field: '--seal' },
+  )
 }
 
 /** A dry run creates no store: an empty one stands in. */
@@ -107,8 +123,9 @@ async function fromStore(from: Althing, to: Althing, options: MigrateOptions): P
   }
   const others = options.cutOver === true ? await leftovers() : []
   await run(options, storeWording, (progressed) => Migration.begin({ ...move, progressed }), others)
-  if (options.cutOver === true && options.seal !== true && options.json !== true)
-    process.stderr.write('The old store still accepts writes, because --seal was not given.\n')
+  const state =
+    options.seal === true ? 'refuses writes, until you run althing unseal' : 'still accepts writes'
+  if (options.cutOver === true && options.json !== true) process.stderr.write(`The old store ${state}.\n`)
 }
 
 function nameOfStore(url: string): string {

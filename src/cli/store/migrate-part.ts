@@ -17,7 +17,10 @@ import { errorText } from '../../core/base/error-text.ts'
 
 interface PartOptions
   extends Partial<
-    Record<'replace' | 'dryRun' | 'cutOver' | 'seal' | 'json' | 'withoutTopics' | 'withoutBlobs', boolean>
+    Record<
+      'replace' | 'dryRun' | 'cutOver' | 'seal' | 'json' | `without${'Topics' | 'Blobs' | 'Seal'}`,
+      boolean
+    >
   > {
   readonly to: string
   readonly prefix?: string
@@ -31,8 +34,12 @@ export function holdsOnlyPart(url: string): boolean {
 }
 
 export async function migratePart(from: Althing, options: PartOptions): Promise<void> {
-  const { prefix, withoutTopics, withoutBlobs } = options
-  const flags = { '--prefix': prefix, '--without-topics': withoutTopics, '--without-blobs': withoutBlobs }
+  const flags = {
+    '--prefix': options.prefix,
+    '--without-topics': options.withoutTopics,
+    '--without-blobs': options.withoutBlobs,
+    '--without-seal': options.withoutSeal,
+  }
   for (const [flag, given] of Object.entries(flags))
     if (given !== undefined && given !== false)
       throw invalidArgument(flag, given, 'omitted when the target is Kafka or S3')
