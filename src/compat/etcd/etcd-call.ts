@@ -3,6 +3,7 @@ import type { PrincipalRef } from '../../cluster/access/principal.ts'
 import type { RequestGate } from '../../core/admission/request-gate.ts'
 import type { Sent } from '../../core/contracts/protobuf.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
+import { ownKeyPrefix, refuseOwn } from '../../core/contracts/own-names.ts'
 import type { CallOptions, ReadOptions, TxnReply, TxnRequest } from '../../core/contracts/store.ts'
 import type { responseHeader } from '../../engines/etcd/messages.ts'
 import type { DoorStore } from '../endpoints/door-store.ts'
@@ -69,6 +70,16 @@ export class EtcdCall {
   header(revision?: number): ResponseHeader {
     if (revision !== undefined && revision > this.door.toldRevision) this.door.toldRevision = revision
     return this.door.header(revision)
+  }
+
+  /** Althing's etcd engine writes the blocks' keys. It is known only by its gRPC library, which `etcdctl` does not use. */
+  get mayBeAlthing(): boolean {
+    return this.grpc.metadata('user-agent')?.includes('grpc-node-js/') === true
+  }
+
+  /** Throws `invalid-argument` if another program writes a key of the blocks. */
+  assertMayPut(key: string): void {
+    if (key.startsWith(ownKeyPrefix) && !this.mayBeAlthing) refuseOwn('key', key, 'write')
   }
 
   /** Throws for a request that etcd would not write to its log. */

@@ -1,8 +1,9 @@
+import { deletableParts } from '../../core/store/own-keys.ts'
 import { methods, type ReceivedOperation, type SentOperationResponse } from '../../engines/etcd/messages.ts'
 import type { EtcdCall, ResponseHeader } from './etcd-call.ts'
 import { etcdError } from './etcd-status.ts'
 import { caughtUpCopy, readSerializable } from './own-copy.ts'
-import { checkRange, rangeResponseOf, readRange, safe, storeRangeOf } from './ranges.ts'
+import { checkRange, keyRangeOf, rangeResponseOf, readRange, safe, storeRangeOf } from './ranges.ts'
 import { admitted, type Handler, unary } from './service.ts'
 import { checkPut, checkTxn } from './txn-checks.ts'
 import { runTxn } from './txn.ts'
@@ -21,6 +22,7 @@ export const kvService: readonly Handler[] = [
   admitted(methods.put, async (put, call) => {
     checkPut(put)
     call.assertWritable()
+    call.assertMayPut(put.key)
     if (put.prevKv || put.ignoreValue || put.ignoreLease) {
       const { header, response } = await runAlone(call, { put })
       return { ...response?.put, header }
@@ -34,6 +36,8 @@ export const kvService: readonly Handler[] = [
     methods.deleteRange,
     async (deletion, call) => {
       if (deletion.key === '') throw etcdError('emptyKey')
+      // Althing's etcd engine deletes only in transactions.
+      deletableParts(keyRangeOf(deletion))
       const { header, response } = await runAlone(call, { delete: deletion })
       return { ...response?.delete, header }
     },

@@ -9,7 +9,7 @@ import type {
 import type { ReceivedOperation, SentOperationResponse } from '../../engines/etcd/messages.ts'
 import { rangeEnd } from '../../core/model/key-space.ts'
 import { ownKeyPrefix } from '../../core/contracts/own-names.ts'
-import { withoutOwnKeys } from '../../core/store/own-keys.ts'
+import { deletableParts } from '../../core/store/own-keys.ts'
 import type { EtcdCall } from './etcd-call.ts'
 import { GrpcError } from './grpc/grpc-error.ts'
 import { type Found, isCut, keyRangeOf, rangeResponseOf, readRest, storeRangeOf } from './ranges.ts'
@@ -43,6 +43,7 @@ export class Branch {
       if (each.delete !== undefined) branch.#addDelete(keyRangeOf(each.delete), each.delete.prevKv)
       if (each.put !== undefined) {
         const { key, value, prevKv, ignoreLease } = each.put
+        call.assertMayPut(key)
         const lease = ignoreLease ? 'keep' : await call.door.leaseIds.leaseOf(each.put.lease, call.options)
         operations.push({ op: 'put', key, value, lease, previous: prevKv })
       }
@@ -84,7 +85,7 @@ export class Branch {
 
   /** The store takes no deletes that overlap, so each gets what the earlier ones have left. */
   #addDelete(range: KeyRange, previous: boolean): void {
-    let parts = isOfOneBlock(range) ? [range] : withoutOwnKeys(range)
+    let parts = isOfOneBlock(range) && this.#call.mayBeAlthing ? [range] : deletableParts(range)
     for (const earlier of this.operations)
       if (earlier.op === 'delete' && overlap(range, earlier))
         parts = parts.flatMap((part) => without(part, earlier))
@@ -108,7 +109,7 @@ export class Branch {
   }
 }
 
-/** Althing's etcd engine may be the client, and its blocks delete their own keys. No block's delete reaches into another's. */
+/** No block's delete reaches into another's keys. */
 function isOfOneBlock({ key, end = key }: KeyRange): boolean {
   const [block] = key.slice(ownKeyPrefix.length).split('/')
   return block !== '' && [key, end].every((each) => each?.startsWith(ownKeyPrefix + block))

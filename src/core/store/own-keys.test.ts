@@ -82,15 +82,28 @@ test("the etcd API and the commands spare Althing's own keys, unless they are me
   onTestFinished(() => bed.close())
   using client = new WireClient(bed.address('etcd', 0))
   await fill(bed.store)
-  for (const [key, rangeEnd] of [
-    ['/althing/', '/althing0'],
-    ['\0', '\0'],
+  await client.call(methods.deleteRange, { key: '\0', rangeEnd: '\0' })
+  for (const range of [
+    { key: run },
+    { key: '/althing/', rangeEnd: '/althing0' },
+    { key: '/althing/transactions/', rangeEnd: '/althing/transactions0' },
   ])
-    await client.call(methods.deleteRange, { key, rangeEnd })
+    expect(await client.outcome(methods.deleteRange, range)).toMatch(/^3 .*Althing keeps its state there/)
+  const key = btoa(run)
+  for (const [path, request] of [
+    ['put', { key }],
+    ['txn', { success: [{ request_put: { key } }] }],
+    ['txn', { success: [{ request_delete_range: { key } }] }],
+  ] as const) {
+    const body = JSON.stringify(request)
+    const answer = await fetch(`http://${bed.address('etcd')}/v3/kv/${path}`, { method: 'POST', body })
+    expect(await answer.text()).toContain('Althing keeps its state there')
+  }
   expect(await left(bed.store)).toEqual([run])
-  await client.call(methods.deleteRange, {
-    key: '/althing/transactions/',
-    rangeEnd: '/althing/transactions0',
+  await using engine = await open(`etcd://${bed.address('etcd')}`)
+  await engine.raw.txn({ then: [{ op: 'put', key: run, value: Uint8Array.of(50) }] })
+  await engine.raw.txn({
+    then: [{ op: 'delete', key: '/althing/transactions/', end: '/althing/transactions0' }],
   })
   expect(await left(bed.store)).toEqual([])
 

@@ -6,12 +6,19 @@ import type { KeyRange, Operation, OperationReply, TxnReply, TxnRequest } from '
 const own = prefixRange(ownKeyPrefix)
 
 /** The parts of a range before and after Althing's own keys. */
-export function withoutOwnKeys(range: KeyRange): KeyRange[] {
+function withoutOwnKeys(range: KeyRange): KeyRange[] {
   const { key, end } = range
   if (end === undefined) return key.startsWith(ownKeyPrefix) ? [] : [range]
   if (key >= own.end || (end !== null && end <= own.key)) return [range]
   const before = key < own.key ? [{ key, end: own.key }] : []
   return end === null || end > own.end ? [...before, { key: own.end, end }] : before
+}
+
+/** The parts of a range that a user may delete. Throws `invalid-argument` if there are none. */
+export function deletableParts(range: KeyRange): KeyRange[] {
+  const parts = withoutOwnKeys(range)
+  if (parts.length === 0) refuseOwn('key', range.key, 'delete')
+  return parts
 }
 
 /** Runs a user's transaction. A delete of a wider range skips Althing's own keys, and any other write to them is refused. */
@@ -30,10 +37,9 @@ export async function sparingOwnKeys(
 }
 
 function partsOf(operation: Operation): Operation[] {
-  if (operation.op === 'range') return [operation]
-  const parts = withoutOwnKeys(operation)
-  if (parts.length === 0) refuseOwn('key', operation.key, operation.op === 'put' ? 'write' : 'delete')
-  return parts.map((part) => ({ ...operation, ...part }))
+  if (operation.op === 'put') refuseOwn('key', operation.key, 'write')
+  if (operation.op !== 'delete') return [operation]
+  return deletableParts(operation).map((part) => ({ ...operation, ...part }))
 }
 
 function joined(first: OperationReply, second: OperationReply): OperationReply {
