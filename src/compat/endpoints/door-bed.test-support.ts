@@ -5,9 +5,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { reservePorts } from '../../../test/engines/servers/reserve-ports.ts'
 import type { Grant } from '../../cluster/access/grants.ts'
 import type { Store } from '../../core/contracts/store.ts'
+import type { Clock, World } from '../../core/contracts/world.ts'
 import type { Plain } from '../../cluster/operating/operator-calls.ts'
 import { NodeLogger } from '../../world/logger.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
+import { NodeTimers } from '../../world/timers.ts'
 import { type NodeServer, type NodeServerOptions, startNodeServer } from '../../server/node-server.ts'
 import type { DoorName } from './front-doors.ts'
 import { openClusterStore } from '../../blocks/open-stores.ts'
@@ -19,6 +21,8 @@ export interface DoorBedOptions {
   readonly doors?: readonly DoorName[]
   /** Switches access control on. The user `root` has the password {@link rootPassword}. */
   readonly hasAccessControl?: boolean
+  /** For all nodes and `store`. Default: the machine's. */
+  readonly clock?: Clock
   /** For every node. */
   readonly server?: Partial<NodeServerOptions>
 }
@@ -34,12 +38,13 @@ export class DoorBed implements AsyncDisposable {
   rootToken: string | undefined
   readonly folder: string
   readonly #options: readonly NodeServerOptions[]
+  readonly #clock: Clock | undefined
   readonly #running = new Map<number, NodeServer>()
 
   static async open(options: DoorBedOptions = {}): Promise<DoorBed> {
     const { nodes = 1 } = options
     const folder = await mkdtemp(join(tmpdir(), 'althing-doors-'))
-    const bed = new DoorBed(folder, nodesOf(options, folder, await reservePorts(3 * nodes)))
+    const bed = new DoorBed(folder, nodesOf(options, folder, await reservePorts(3 * nodes)), options.clock)
     try {
       await Promise.all(bed.#options.map((_, index) => bed.start(index)))
       if (options.hasAccessControl === true) await bed.enableAccessControl()
@@ -51,8 +56,9 @@ export class DoorBed implements AsyncDisposable {
     }
   }
 
-  private constructor(folder: string, options: readonly NodeServerOptions[]) {
+  private constructor(folder: string, options: readonly NodeServerOptions[], clock?: Clock) {
     this.folder = folder
+    this.#clock = clock
     this.#options = options
   }
 
@@ -84,9 +90,7 @@ export class DoorBed implements AsyncDisposable {
   /** Resolves when the node is ready, which needs a quorum. */
   async start(index: number): Promise<void> {
     const options = this.#options[index] as NodeServerOptions
-    const { dataFolder, tls } = options
-    const world = createNodeWorld({ dataFolder, tls, logger: new NodeLogger('error') })
-    const server = await startNodeServer({ world, ...options })
+    const server = await startNodeServer({ world: this.#worldOf(options), ...options })
     this.#running.set(index, server)
     // Telling the cluster of its doors takes a revision, which must not fall into a test.
     const isSettled = (): boolean => {
@@ -135,9 +139,15 @@ export class DoorBed implements AsyncDisposable {
     return this.close()
   }
 
+  #worldOf({ dataFolder, tls }: Pick<NodeServerOptions, 'dataFolder' | 'tls'>): World {
+    const world = createNodeWorld({ dataFolder, tls, logger: new NodeLogger('error') })
+    const clock = this.#clock
+    return clock === undefined ? world : { ...world, clock, timers: new NodeTimers(clock) }
+  }
+
   #openStore(): void {
     const { members, tls } = this.#options[0] as NodeServerOptions
-    const world = createNodeWorld({ dataFolder: this.folder, tls, logger: new NodeLogger('error') })
+    const world = this.#worldOf({ dataFolder: this.folder, tls })
     const credentials = this.rootToken === undefined ? {} : { token: this.rootToken }
     const endpoints = members.map(({ address }) => address)
     this.store = openClusterStore(world, { endpoints, clusterId, credentials })

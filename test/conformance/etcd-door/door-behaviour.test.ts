@@ -5,6 +5,12 @@ import { healthMethods } from '../../../src/compat/etcd/health-service.ts'
 import { WireClient } from '../../../src/compat/etcd/wire-client.test-support.ts'
 import { Migration } from '../../../src/server/migration/migration.ts'
 
+// The nodes share this event loop. Their time advances only as it turns, so a stalled machine causes no election or timeout.
+const tickMs = 10
+let nowMs = 0
+let ticking: NodeJS.Timeout
+const clock = { monotonicMs: () => nowMs, wallMs: () => Date.now() }
+
 let bed: DoorBed
 let follower: number
 let client: WireClient
@@ -17,7 +23,8 @@ async function put(key: string, bytes = 1): Promise<number> {
 }
 
 beforeAll(async () => {
-  bed = await DoorBed.open({ nodes: 3, doors: ['etcd'] })
+  ticking = setInterval(() => (nowMs += tickMs), tickMs)
+  bed = await DoorBed.open({ nodes: 3, doors: ['etcd'], clock })
   follower = ((await bed.leader()) + 1) % 3
   client = open(follower)
 })
@@ -25,6 +32,7 @@ beforeAll(async () => {
 afterAll(async () => {
   client[Symbol.dispose]()
   await bed.close()
+  clearInterval(ticking)
 })
 
 describe('calls', () => {
@@ -163,8 +171,8 @@ test('a node that stops ends its streams and finishes its calls, and a chosen le
 })
 
 test('a value over 1 MiB migrates to another cluster', async () => {
-  await using from = await DoorBed.open({ doors: ['etcd'] })
-  await using to = await DoorBed.open({ doors: [] })
+  await using from = await DoorBed.open({ doors: ['etcd'], clock })
+  await using to = await DoorBed.open({ doors: [], clock })
   using writer = new WireClient(from.address('etcd'))
   await writer.call(methods.put, { key: 'large', value: new Uint8Array(1_500_000) })
   await (await Migration.begin({ from: from.store, to: to.store, world: to.server().world })).cutOver()
