@@ -1,4 +1,5 @@
 import { open, type OpenOptions, textCodec } from 'althing'
+import { serveConsole } from 'althing/console'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { runCommand } from '../../src/cli/command-run.test-support.ts'
 import type { Finding } from '../../src/server/diagnosis/finding.ts'
@@ -33,6 +34,26 @@ describe.skipIf(redisUnavailable() !== undefined)('a Redis with default settings
     expect(await althing.caches.open('prices', { load: () => 3 }).get('tea')).toBe(3)
     const limit = althing.resilience.limit('api', { calls: 1, every: '1d', shared: true })
     expect(await limit.take('ada')).toMatchObject({ waitMs: 0 })
+  })
+
+  test.for([[], accept])('takes a key through the console only with accept: %j', async (accepted) => {
+    await using althing = await open(server.url, { accept: accepted })
+    await using served = await serveConsole({ althing, listen: '127.0.0.1:0', alerts: false })
+    const send = async (method: string, path: string, body: object) => {
+      const headers = { 'content-type': 'application/json' }
+      const answer = await fetch(`${served.url}api/v1/${path}`, {
+        method,
+        headers,
+        body: JSON.stringify(body),
+      })
+      return ((await answer.json()) as { error?: { code: string } }).error?.code
+    }
+    const refusal = accepted.length === 0 ? 'missing-guarantee' : undefined
+    expect([
+      await send('PUT', 'kv/b', {}),
+      await send('POST', 'txn', { else: [{ op: 'put', key: 'b', value: '1' }] }),
+      await send('POST', 'txn', { then: [{ op: 'delete', key: 'b' }] }),
+    ]).toEqual([refusal, refusal, undefined])
   })
 
   test("takes a durable store's topics only with accept", async () => {

@@ -1,4 +1,5 @@
 import type { Store } from '../contracts/store.ts'
+import type { Guarantee } from './guarantees.ts'
 import type { Desk } from './operation.ts'
 import type { LeaseKeeper } from '../leases/lease-keeper.ts'
 import type { Logger } from '../contracts/world.ts'
@@ -15,6 +16,7 @@ export interface OpenedStore {
   readonly url: string | undefined
   readonly parts: Pick<Desk, 'store' | 'world' | 'secrets' | 'openLog' | 'openBlobs' | 'openHome'> & {
     readonly keeper?: LeaseKeeper
+    readonly accept?: readonly Guarantee[] | undefined
   }
   /** These are closed before the store. */
   readonly attached: Set<{ close(): Promise<void> }>

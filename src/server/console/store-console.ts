@@ -1,4 +1,5 @@
 import { itself, OperatorCalls } from '../../cluster/operating/operator-calls.ts'
+import { assertGuarantees, keyRequirements } from '../../core/block/guarantees.ts'
 import { type OpenedStore, openedStores } from '../../core/block/opened-store.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
@@ -60,7 +61,9 @@ export async function startConsole(opened: OpenedStore, options: StoreConsoleOpt
     rangeHere: (request) => store.range(request, { consistency: 'serializable', timeoutMs: 2_500 }),
     operate: (name, argument) => calls.call([name, argument], itself),
   }
-  const context = { world, store, node, streams: new StreamSlots(streamsMax), services: undefined }
+  const assertMayPut = () => assertGuarantees(store, keyRequirements, opened.parts)
+  const streams = new StreamSlots(streamsMax)
+  const context = { world, store, node, assertMayPut, streams, services: undefined }
   const guard = new ConsoleGuard(opened.parts, options.access)
   const monitor = new EngineMonitor(opened, context, plugins, readOnly)
   const { metrics, text, samples } = await metricsOf(opened, monitor)

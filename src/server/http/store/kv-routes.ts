@@ -157,6 +157,7 @@ function putItem(http: StoreContext): Route {
       const { key } = params
       const precondition = preconditionOf(key, query.ifRevision, context.req.raw.headers)
       refuseOwn('key', key, 'write')
+      http.assertMayPut?.()
       const { lease } = query
       const put = { op: 'put', ...keyRange(key), value: body, lease } as const
       const reply = await onChosenStore(http, { query, signal, context }, (store, call) =>

@@ -41,12 +41,15 @@ export function txnRoutes(http: StoreContext): Route[] {
           replies: z.array(reply),
         }),
       },
-      handle: async ({ body, ...asked }) =>
-        txnView(
+      handle: async ({ body, ...asked }) => {
+        const txn = txnRequestFrom(body)
+        if ([txn.then, txn.else].flat().some((each) => each?.op === 'put')) http.assertMayPut?.()
+        return txnView(
           await onChosenStore(http, asked, (store, call) =>
-            sparingOwnKeys(txnRequestFrom(body), (request) => store.txn(request, call)),
+            sparingOwnKeys(txn, (request) => store.txn(request, call)),
           ),
-        ),
+        )
+      },
     }),
   ]
 }
