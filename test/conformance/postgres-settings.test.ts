@@ -100,6 +100,21 @@ describe.skipIf(postgresUnavailable() !== undefined)("an application's PostgreSQ
     expect(await after.store.get('a')).toMatchObject({ value: 1 })
   })
 
+  test('a URL begins no store beside the one that a pool with the same URL keeps', async () => {
+    const url = await database()
+    await (await open(url)).close()
+    const pool = new pg.Pool({ connectionString: `${url}?schema=shop` }) as unknown as PostgresPool
+    onTestFinished(() => pool.end())
+    await (await open(pool)).close()
+    await expect(open(`${url}?schema=shop`)).rejects.toThrow('Share it with schema=althing')
+    await query(
+      url,
+      `update althing.sessions set reply = reply || '{"poolSchemas": ["old"]}' where used_at = 'infinity'`,
+    )
+    await expect(open(`${url}?schema=old`)).rejects.toMatchObject({ code: 'conflict' })
+    await (await open(`${url}?schema=second`)).close()
+  })
+
   test.each(['fsync', 'full_page_writes'])(
     'with %s off, queues warn and locks name the setting',
     async (name) => {

@@ -2,6 +2,7 @@ import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { open } from '../../src/blocks/althing.ts'
 import { migratePostgres, openPostgresStore } from '../../src/blocks/open-outside-stores.ts'
+import { SegmentIds } from '../../src/blocks/ids/segment-ids.ts'
 import { wasLost } from '../../src/core/block/lost-key.ts'
 import type { ClaimedJob, JobStore } from '../../src/core/contracts/job-store.ts'
 import type { Store, WatchBatch } from '../../src/core/contracts/store.ts'
@@ -33,6 +34,11 @@ async function addAndClaim(jobs: JobStore): Promise<ClaimedJob> {
   return (await jobs.list('q', { state: 'active', limit: 1, isDescending: true })).jobs[0] as ClaimedJob
 }
 
+async function firstId(store: Store): Promise<bigint> {
+  await using ids = new SegmentIds({ store, world }, 'invoices', { step: 10 })
+  return await ids.nextAsync({ timeout: waitTimeoutMs })
+}
+
 /** A store of a role that can only read and write rows. */
 async function limitedStore(url: string, schema: string): Promise<Store> {
   await migratePostgres(world, { url: primary.url, schema })
@@ -51,6 +57,7 @@ async function prepare(store: Store) {
   const { lease: replicatedLease } = await store.grantLease({ ttlMs })
   const replicated = await put(store, 'held', replicatedLease)
   await addAndClaim(jobs)
+  await firstId(store)
   const heard: WatchBatch[] = []
   const watching = async (): Promise<void> => {
     for await (const batch of store.watch({ key: 'lost', fromRevision: 1 })) heard.push(batch)
@@ -60,8 +67,9 @@ async function prepare(store: Store) {
     const { lease } = await store.grantLease({ ttlMs })
     const revision = await put(store, 'lost', lease)
     const job = await addAndClaim(jobs)
+    const id = await firstId(store)
     await vi.waitUntil(() => heard.at(-1)?.kind === 'events', waitTimeoutMs)
-    return { store, jobs, heard, replicated, replicatedLease, lease, revision, job }
+    return { store, jobs, heard, replicated, replicatedLease, lease, revision, job, id }
   }
 }
 
@@ -167,6 +175,11 @@ describe.skipIf((postgresUnavailable() ?? bouncerUnavailable()) !== undefined)('
       expect(next.delivery).toBeGreaterThan(job.delivery)
       expect((await store.grantLease({ ttlMs })).lease).toBeGreaterThan(lease)
       expect(await put(store, 'new')).toBeGreaterThan(revision)
+    })
+
+    test('skips the block of ids that it has lost, once', async () => {
+      const { store, id } = scene()
+      expect([id, await firstId(store), await firstId(store)]).toEqual([11n, 1_021n, 1_031n])
     })
 
     test('tells a lost key from one that it has had', async () => {

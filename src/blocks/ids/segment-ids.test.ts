@@ -63,6 +63,19 @@ describe('segment ids', () => {
     })
   })
 
+  test('never go back within a process, though the store does', async () => {
+    await withBed(async (app) => {
+      const service = serviceOf(app)
+      const ids = service.segment('orders', { step: 10, maxStepSize: 10 })
+      const given = [await ids.nextAsync()]
+      await sleep(app.world, 100)
+      await app.store.txn({ then: [{ op: 'put', key, value: Buffer.from('5') }] })
+      while (given.length < 40) given.push(await ids.nextAsync())
+      expect(given).toEqual(Array.from({ length: 40 }, (_, i) => BigInt(i + 1)))
+      await service.close()
+    })
+  })
+
   test('blocks grow while they are used up fast', async () => {
     await withBed(async (app) => {
       const service = serviceOf(app)

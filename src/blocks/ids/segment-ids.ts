@@ -10,7 +10,7 @@ import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { keySegment } from '../../core/block/names.ts'
 import { snowflakeMax } from '../../protocols/snowflake/layout.ts'
-import { type Segment, SegmentBuffer } from '../../protocols/snowflake/segment-buffer.ts'
+import { type Segment, SegmentBuffer, type SegmentSteps } from '../../protocols/snowflake/segment-buffer.ts'
 import { checkOptionNames } from '../../core/contracts/call-options.ts'
 
 /** Options for `ids.segment`. */
@@ -61,6 +61,7 @@ export class SegmentIds {
   readonly #parts: SegmentParts
   readonly #key: string
   readonly #start: bigint
+  readonly #steps: SegmentSteps
   readonly #buffer: SegmentBuffer
   readonly #closing = sharedAbortController()
   #fetching: Promise<void> | undefined
@@ -80,7 +81,8 @@ export class SegmentIds {
       min,
       stepBound,
     )
-    this.#buffer = new SegmentBuffer({ min, max })
+    this.#steps = { min, max }
+    this.#buffer = new SegmentBuffer(this.#steps)
     this.#start = startOf(options.start ?? segmentDefaults.start)
     this.#known = { revision: 0, next: this.#start }
   }
@@ -191,7 +193,8 @@ export class SegmentIds {
   async #claim(options: CallOptions): Promise<Segment> {
     const count = BigInt(this.#buffer.step)
     for (let tries = 0; tries < triesMax; tries++) {
-      const { revision, next: first } = this.#known
+      const { revision, next } = this.#known
+      const first = next + (revision === 0 ? 0n : await this.#gapAfterFailover(revision, next))
       const end = first + count
       if (end > snowflakeMax) {
         throw refusal('no-space', `the ID sequence '${this.tag}' is exhausted: it has reached 2^63`)
@@ -210,13 +213,24 @@ export class SegmentIds {
       }
       const [found] = reply.replies
       const kv = found?.op === 'range' ? found.kvs[0] : undefined
-      this.#known =
-        kv === undefined ? { revision: 0, next: this.#start } : { revision: kv.modRevision, next: nextIn(kv) }
+      const stored = kv === undefined ? next : nextIn(kv)
+      // A store that has lost writes can be behind this process.
+      const isAhead = next > stored && next !== this.#start
+      this.#known = { revision: kv?.modRevision ?? 0, next: isAhead ? next : stored }
     }
     throw refusal(
       'overloaded',
       `could not reserve IDs of '${this.tag}' in ${triesMax} attempts because of contention; increase step to reserve more IDs at a time`,
     )
+  }
+
+  /** Processes may still use blocks that a failover has lost. This covers 100 that have just started, and blocks that have grown with the sequence. */
+  async #gapAfterFailover(revision: number, next: bigint): Promise<bigint> {
+    const asking = this.#parts.store.control?.incarnation?.()
+    const found = asking && (await untilAborted(asking, this.#closing.signal, ({ reason }) => reason))
+    if (revision >= (found?.lostBefore ?? 0)) return 0n
+    const { min, max } = this.#steps
+    return BigInt(100 * min + Math.min(Math.abs(Number(next - this.#start)), 10 * max))
   }
 }
 

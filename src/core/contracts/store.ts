@@ -76,9 +76,13 @@ export interface Store {
   readonly plainKeys?: PlainKeys
   /**
    * Present if the engine notices restores. `copy` is a new id in each restored or replicated copy of the data.
-   * For internal use by the blocks.
+   * A key last written before the revision `lostBefore` may have lost newer writes. For internal use by the blocks.
    */
-  incarnation?(): Promise<{ readonly copy?: string | undefined; readonly mayHaveLostWrites: boolean }>
+  incarnation?(): Promise<{
+    readonly copy?: string | undefined
+    readonly mayHaveLostWrites: boolean
+    readonly lostBefore?: number
+  }>
   /** @internal */
   readonly control?: EngineControl | undefined
   /** Opens a client for topics, if the engine stores them. Close it before the store. */

@@ -3,6 +3,8 @@ import { refusal } from '../../core/contracts/errors.ts'
 import { type PostgresClient, types } from './library.ts'
 import type { CheckedOptions } from './options.ts'
 import { defaultSchema, type Place, placeOf } from './place.ts'
+import { isOfServer } from './postgres-errors.ts'
+import { ownClient } from './sql/timeline.ts'
 
 const hasTable = (schema: string, names: string): string =>
   `(select count(*) from pg_class join pg_namespace n on n.oid = relnamespace where nspname = ${schema} and relname in (${names}))`
@@ -10,6 +12,12 @@ const hasStore = (schema: string): string => `${hasTable(schema, "'meta', 'keys'
 
 const schemasQuery = `select ${hasStore('$1')} as "hasNamed", ${hasStore(`'${defaultSchema}'`)} as "hasDefault",
   ${hasTable('$1', "'_prisma_migrations'")} > 0 as "isPrismas"`
+
+/** The default store lists the schemas that its pools name, so that a process with the same URL begins no second store. */
+const unlisted = `client = ${ownClient} and (reply->'poolSchemas' ? $1) is not true`
+const listSchema = `update ${defaultSchema}.sessions set reply = reply ||
+  jsonb_build_object('poolSchemas', coalesce(reply->'poolSchemas', '[]') || to_jsonb($1::text)) where ${unlisted}`
+const listedQuery = `select from ${defaultSchema}.sessions where client = ${ownClient} and reply->'poolSchemas' ? $1`
 
 /**
  * Resolves the `schema` parameter of a URL, which Prisma uses for the application's own tables. An existing store always
@@ -31,7 +39,20 @@ export async function chooseSchema(
       'Choose one for all processes with the option schema, as in open({ pool, schema }). `althing migrate` moves a store',
     )
   if (found?.hasNamed === true) return placeOf(name)
-  if (name === 'public' || (isOfPool && found?.hasDefault === true)) return placeOf(defaultSchema)
+  if (name === 'public') return placeOf(defaultSchema)
+  if (found?.hasDefault === true) {
+    const asking = client.query({ text: isOfPool ? listSchema : listedQuery, values: [name], types })
+    const listed = await asking.catch((error: unknown) => {
+      // The role may only read, or the default store is another application's.
+      if (!isOfServer(error)) throw error
+    })
+    if (isOfPool) return placeOf(defaultSchema)
+    if (listed?.rows.length === 1)
+      refuse(
+        `the URL has schema=${name}, but pools with that parameter keep their store in the schema ${defaultSchema}`,
+        `Share it with schema=${defaultSchema}, or pass the option schema for a separate store`,
+      )
+  }
   if (found?.isPrismas === true)
     refuse(
       `the URL has schema=${name}, where a migration of Prisma would drop Althing's tables`,

@@ -147,6 +147,7 @@ export class PostgresCommands implements ServerCommands<Statement, readonly Row[
     return {
       copy: (row?.copy ?? undefined) as string | undefined,
       mayHaveLostWrites: row?.mayHaveLostWrites === true,
+      lostBefore: Number(row?.lostBefore ?? 0),
     }
   }
 

@@ -27,7 +27,7 @@ const compareOrigin = (schema: string): string => `
     if not v_is_moved then v_origin := coalesce(v_known.reply->'origin', '{}') || v_origin; end if;`
 
 export const incarnationQuery = (schema: string): string =>
-  `select reply->>'copy' as copy, reply ?| '{copy,lostBefore}' as "mayHaveLostWrites" from ${schema}.sessions where client = ${ownClient}`
+  `select reply->>'copy' as copy, reply->>'lostBefore' as "lostBefore", reply ?| '{copy,lostBefore}' as "mayHaveLostWrites" from ${schema}.sessions where client = ${ownClient}`
 
 /** Hosts refuse in many ways. Tokens still rise, because they skip ahead at each restart. */
 const unlessHidden = `exception when insufficient_privilege or feature_not_supported or undefined_function or object_not_in_prerequisite_state or internal_error then null;`
