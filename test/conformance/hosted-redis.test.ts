@@ -55,6 +55,13 @@ describe.skipIf(redisUnavailable() !== undefined).each([
     ])
   })
 
+  test('opens no store without lists, which MemoryDB Multi-Region lacks', async () => {
+    await hosted.server.command('acl', 'setuser', 'regional', 'on', '>secret', '~*', '&*', '+@all', '-rpush')
+    const url = `${hosted.url.replace(/\/\/[^@]*@/, '//regional:secret@')}?prefix=regional`
+    await expect(open(url)).rejects.toMatchObject({ code: 'permission-denied' })
+    expect(await hosted.server.command('exists', '{regional}:meta')).toBe(0)
+  })
+
   test('refuses locks while it may evict keys', { tags: 'long' }, async () => {
     const evicting = await startHostedRedis(service, 'volatile-lru')
     onTestFinished(evicting.stop)

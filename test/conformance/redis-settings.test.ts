@@ -120,8 +120,33 @@ describe.skipIf(redisUnavailable() !== undefined)("an application's Redis", () =
     await expect(visit({ client })).rejects.toThrow('SELECT 3')
   })
 
-  test('two values of keyPrefix never share the default store by accident', async () => {
+  /** Older stores do not record that no client has a `keyPrefix`. */
+  async function beginUnmarked(prefix?: string): Promise<void> {
+    await visit({ url: server.url, prefix })
+    await server.command('hdel', '{althing}:meta', 'keyPrefix')
+  }
+
+  test('a keyPrefix does not share a default store that began without one', async () => {
     await visit({ url: server.url })
+    const config = configOf('staging:')
+    await expect(visit({ config })).rejects.toThrow('clients without a keyPrefix')
+    expect((await visit({ config, prefix: 'althing' }))[0]).toBe(2)
+    await server.command('hset', '{althing}:meta', 'keyPrefix', 'staging:')
+    expect((await visit({ config }))[0]).toBe(3)
+    await server.command('hset', '{althing}:meta', 'keyPrefix', '')
+    await expect(visit({ config })).rejects.toMatchObject({ code: 'conflict' })
+  })
+
+  test('a keyPrefix goes on sharing a default store that was lost under a running client', async () => {
+    await beginUnmarked()
+    await using running = await open(server.url, { world: warnedWorld().world })
+    await server.command('flushall')
+    await running.store.get('a')
+    expect((await visit({ config: configOf('production:') }))[1]).toContain('keyPrefix is ignored')
+  })
+
+  test('two values of keyPrefix never share the default store by accident', async () => {
+    await beginUnmarked()
     await visit({ config: configOf('production:') })
     await expect(visit({ config: configOf('staging:') })).rejects.toThrow("keyPrefix 'production:'")
     expect((await visit({ config: configOf('production:') }))[0]).toBe(3)
@@ -134,11 +159,15 @@ describe.skipIf(redisUnavailable() !== undefined)("an application's Redis", () =
     await staging.bus.subscribe('orders', (message) => void heard.push(message.data, 'scope' in message))
     await production.bus.publish('orders', 'real')
     await staging.bus.publish('orders', 'test')
-    await expect.poll(() => heard).toEqual(['test', false])
+    for (const scope of ['0', '1']) {
+      const header = `{"atMs":1,"subject":"orders","id":"a.${scope}","scope":"${scope}"}`
+      await server.command('publish', '{althing}:broadcasts', `\0${header}\n"stored in ${scope}"`)
+    }
+    await expect.poll(() => heard).toEqual(['test', false, 'stored in 1', false])
   })
 
   test.each([undefined, 'shop'])('data stored without keyPrefix is found, with prefix %s', async (prefix) => {
-    await visit({ url: server.url, prefix })
+    await beginUnmarked(prefix)
     expect(await visit({ config: configOf('staging:'), prefix })).toEqual([
       2,
       expect.stringContaining('keyPrefix is ignored'),

@@ -303,13 +303,30 @@ describe.skipIf(redisUnavailable() !== undefined)('fencing tokens on a restarted
     expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b))
   })
 
-  test('do not skip if it syncs every write, unless the stored mark says so', async () => {
+  test('skip by the age of the data if it syncs every write, since a restart may be a restore', async () => {
+    const { server, connect, restart } = await start()
+    const next = async () => {
+      await using althing = await connect()
+      return await tokenOf(althing)
+    }
+    const first = await next()
+    // As in a backup that is one hour old.
+    const seen = Number(await server.command('hget', '{althing}:meta', 'seen')) - 3_600_000
+    await server.command('hset', '{althing}:meta', 'seen', String(seen))
+    await restart()
+    const second = await next()
+    expect(second).toBeGreaterThan(first + 3_600_000)
+    await server.command('hset', '{althing}:meta', 'tokenRun', 'other', 'seenBefore', '1735689600000')
+    expect(await next()).toBeGreaterThan(second + 1e10)
+  })
+
+  test('stay small if it syncs every write, unless the stored mark says so', async () => {
     const { server, connect, restart } = await start()
     await using althing = await connect()
     const watch = althing.raw.watch({ key: 'k' })[Symbol.asyncIterator]()
     await Promise.all([next(watch), tokenOf(althing)])
     await restart()
-    expect(await tokenOf(althing)).toBeLessThan(100)
+    expect(await tokenOf(althing)).toBeLessThan(1e6)
     await put(althing.raw, 'k', '1')
     expect(await next(watch)).toMatchObject({ kind: 'events' })
     await server.command('hset', '{althing}:meta', 'tokenRun', 'lost')

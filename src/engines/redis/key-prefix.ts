@@ -52,7 +52,7 @@ export function storeOfKeyPrefix(options: CheckedOptions): string | undefined {
   return keyPrefix === '' ? undefined : storeNameOf(keyPrefix)
 }
 
-/** The `keyPrefix` names a new store. If only the default store exists, the first `keyPrefix` to come shares it. */
+/** The `keyPrefix` names a new store. If only the default store exists, the first `keyPrefix` to come shares it, unless the store records an empty one. */
 async function byKeyPrefix(
   { logger }: World,
   link: Link,
@@ -80,10 +80,8 @@ async function byKeyPrefix(
   })
   const first = String((await link.command('hget', [meta, 'keyPrefix'])) ?? keyPrefix)
   if (first === keyPrefix) return ignoring(`the store '${place.name}' already exists`)
-  throw split(
-    `clients with the keyPrefix '${first}' use the store '${place.name}', and this one has '${keyPrefix}'`,
-    advice,
-  )
+  const others = first === '' ? 'without a keyPrefix' : `with the keyPrefix '${first}'`
+  throw split(`clients ${others} use the store '${place.name}', and this one has '${keyPrefix}'`, advice)
 }
 
 async function byUrlPrefix({ logger }: World, link: Link, usual: Place, named: Place): Promise<Place> {

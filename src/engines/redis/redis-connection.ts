@@ -7,7 +7,7 @@ import { type Attempt, callBackoff } from '../polling/calls.ts'
 import type { ListenerEvents, ServerConnection, Topic } from '../polling/server.ts'
 import type { ClientFactory, RedisArgument } from './library.ts'
 import { Link, subscribeIfAllowed } from './link.ts'
-import type { Place } from './place.ts'
+import { defaultName, type Place } from './place.ts'
 import { hasDoneNothing, redisError, replyCodeOf } from './redis-errors.ts'
 import { type Script, scripts } from './script.ts'
 import { sealedIdentity } from './scripts/sealing.ts'
@@ -170,7 +170,10 @@ export class RedisConnection implements ServerConnection<ScriptCall | LinkCall, 
     const candidate = Buffer.from(world.random.bytes(16)).toString('hex')
     const keys = [...place.keys, place.tried, place.tried]
     const { partitions: wanted, isGuarded } = this.#founding
-    const reply = await link.run(scripts.found, keys, [candidate, wanted, converts, isGuarded].map(String))
+    // A store that is lost under running clients may have been shared with a `keyPrefix`.
+    const isUnshared = place.name === defaultName && this.#identity === ''
+    const args = [candidate, wanted, converts, isGuarded, isUnshared].map(String)
+    const reply = await link.run(scripts.found, keys, args)
     const [identity, layout, epoch, revision, partitions] = reply as [Buffer, number, Buffer, number, number]
     // A store that is lost later comes back in the form that its clients use.
     if (this.#identity === '') this.#founding = { partitions, isGuarded }

@@ -2,7 +2,8 @@ import { layoutVersion } from '../place.ts'
 
 /**
  * Makes the store where there is none, and finds out whether this user of the server may do all that the scripts do: a script that is stopped in its middle is not undone. KEYS[12]: to try it on.
- * ARGV: identity for a new store, partitions of plain keys, whether to convert an existing store, whether to guard it. -> { identity, layout, epoch, revision, partitions }
+ * ARGV: identity for a new store, partitions of plain keys, whether to convert an existing store, whether to guard it,
+ * whether a new store is closed to clients with a `keyPrefix`. -> { identity, layout, epoch, revision, partitions }
  */
 export const foundMain = String.raw`
 local TRIED = KEYS[12]
@@ -57,7 +58,7 @@ local function guard()
   call('HSET', META, 'guarded', '1')
 end
 
-local meta = call('HMGET', META, 'id', 'layout', 'epoch', 'revision', 'partitions', 'guarded', 'run', 'leaseEpoch', 'nextLease')
+local meta = call('HMGET', META, 'id', 'layout', 'epoch', 'revision', 'partitions', 'guarded', 'run', 'leaseEpoch', 'nextLease', 'seen')
 if meta[1] and (not meta[6] or isWhole()) then
   local partitions = tonumber(meta[5] or 0)
   if not meta[5] then call('HSET', META, 'partitions', 0) end
@@ -66,7 +67,7 @@ if meta[1] and (not meta[6] or isWhole()) then
     call('HSET', META, 'partitions', wanted)
   end
   guard()
-  epoch, revision, leaseEpoch, nextLease = meta[3], tonumber(meta[4]), tonumber(meta[8]), tonumber(meta[9])
+  epoch, revision, leaseEpoch, nextLease, seen = meta[3], tonumber(meta[4]), tonumber(meta[8]), tonumber(meta[9]), tonumber(meta[10])
   -- A client that began in the last run's epoch would take its own first writes for lost ones.
   if meta[7] ~= run and tonumber(meta[2]) == layout then refresh() end
   return { meta[1], tonumber(meta[2]), epoch, revision, partitions }
@@ -80,6 +81,7 @@ nextLease = tonumber(string.sub(identity, 1, 11), 16) + 1
 beginEpoch(time)
 call('HSET', META, 'id', identity, 'layout', layout, 'revision', 1, 'compacted', 0, 'purged', 0, 'nextLease', digits(nextLease),
   'run', run, 'epoch', epoch, 'leaseEpoch', 1, 'seen', digits(now), 'partitions', wanted)
+if take() == 'true' then call('HSET', META, 'keyPrefix', '') end
 if toldInfo then call('HSET', META, 'toldInfo', toldInfo) end
 return { identity, layout, epoch, 1, wanted }
 `

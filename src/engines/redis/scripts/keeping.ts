@@ -261,10 +261,20 @@ local highest = math.max(revision, takeNumber())
 local isMoved = known ~= run and (known or call('LLEN', EPOCHS) > 1 and now / 1000 - string.match(epoch, ':(%d+)') < 600)
 -- After a loss that was noticed late, a revision may already name two different changes.
 local isLost = known == 'lost' or highest > revision
+local target
 if isLost or isMoved and isUnsafe then
   -- An earlier skip may be lost too, so the target follows the clock: 100 revisions for each millisecond since 2025.
-  skipTo(math.max(highest + 1e9, (now - 1735689600000) * 100), isLost)
-  call('HSET', META, 'lostAfter', digits(revision), 'lostUntil', digits(skips.floor))
+  target = math.max(highest + 1e9, (now - 1735689600000) * 100)
+elseif known and known ~= run then
+  -- A restart looks like a restore, whose data is older. So the step follows the data's age, and a restart keeps tokens small.
+  target = revision + 10000 + math.max(0, now - (call('HGET', META, 'seenBefore') or now))
 end
-if known ~= run then call('HSET', META, 'tokenRun', run) end
+if target then
+  skipTo(target, isLost)
+  call('HSET', META, 'lostAfter', digits(revision), 'lostUntil', digits(target))
+end
+if known ~= run then
+  call('HSET', META, 'tokenRun', run)
+  call('HDEL', META, 'seenBefore')
+end
 `

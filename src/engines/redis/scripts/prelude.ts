@@ -109,6 +109,7 @@ local function refresh()
   if storedRun ~= run then
     beginEpoch(time)
     nextLease = nextLease + lostLeasesMax
+    call('HSET', META, 'seenBefore', digits(seen))
   end
   leaseEpoch, seen, storedRun = leaseEpoch + 1, now, run
   call('HSET', META, 'run', run, 'epoch', epoch, 'leaseEpoch', digits(leaseEpoch), 'seen', digits(seen), 'nextLease', digits(nextLease))
