@@ -78,7 +78,7 @@ export interface HostRecord extends ProcessRecord {
   readonly address: string
   /** Where it accepts its peer key. Absent where the runtime has no peer keys. */
   readonly tlsAddress?: string | undefined
-  /** Callers prove that they have read it. */
+  /** Callers prove that they have read it. A cluster shows it only to those who may write this record. */
   readonly secret: string
   /** Callers without peer keys encrypt their frames, which may leave the machine. */
   readonly isSealed: boolean

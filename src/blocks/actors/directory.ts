@@ -55,7 +55,16 @@ export async function followViews(
     world,
     range: prefixRange(kind.keys.live),
     signal,
-    onState: ({ kvs, revision }) => onView({ ...viewOf(kind.keys, partitions, [...kvs.values()]), revision }),
+    onState({ kvs, revision }) {
+      const view = viewOf(kind.keys, partitions, [...kvs.values()])
+      if (view.hosts.some(({ secret }) => secret === ''))
+        throw refusal(
+          'permission-denied',
+          `calling the actor type '${kind.name}' needs the permission 'write' on ${kind.keys.hosts}; ` +
+            `run \`althing access role grant ROLE --block actors:${kind.name}\``,
+        )
+      onView({ ...view, revision })
+    },
   })
 }
 
@@ -123,7 +132,6 @@ export async function settlePartitions({ store, kind }: ActorParts, call: CallOp
   const key = kind.keys.kind
   const wanted: KindRecord = { partitions: kind.partitions ?? defaultPartitions, prefix: kind.prefix }
   for (;;) {
-    // Reading first lets a program without the right to write call actors.
     const [kv] = (await store.range({ key }, call)).kvs
     if (kv !== undefined) {
       const { partitions, prefix } = objectFromBytes<KindRecord>(kv.value) ?? {}

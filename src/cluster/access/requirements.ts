@@ -6,6 +6,7 @@ import type { TxnMutation } from '../../core/model/txn.ts'
 import type { StoreCommand } from '../../core/model/types.ts'
 import { numberedRange, type Numbering } from '../../core/model/wide-txn.ts'
 import type { Right, RightSet } from './grants.ts'
+import { hasSecret } from '../../core/block/actor-placement.ts'
 import { raiseKey } from '../../core/contracts/seals.ts'
 
 /** The keys of a lease, as applied; undefined: there is no such lease. */
@@ -18,7 +19,11 @@ export type KeysOfLease = (lease: number) => readonly ByteString[] | undefined
 export function authorizeCommand(rights: RightSet, command: StoreCommand, keysOfLease: KeysOfLease): void {
   switch (command.type) {
     case 'txn':
-      for (const { key } of command.compare) needRange(rights, 'read', { key })
+      for (const { key, target } of command.compare) {
+        needRange(rights, 'read', { key })
+        // Comparisons would reveal a secret byte by byte.
+        if (target === 'value' && hasSecret(key)) needRange(rights, 'write', { key })
+      }
       for (const operation of command.then) authorizeOperation(rights, operation)
       for (const operation of command.else) authorizeOperation(rights, operation)
       for (const numbering of command.numberings ?? []) authorizeNumbering(rights, command, numbering)

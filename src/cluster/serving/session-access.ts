@@ -1,5 +1,6 @@
 import type { AccessControl, CallerOrigin, Credentials } from '../access/access-control.ts'
 import type { RightSet } from '../access/grants.ts'
+import type { MayWrite } from '../access/host-secrets.ts'
 import { anonymous, type Principal, type PrincipalRef, principalRefFrom } from '../access/principal.ts'
 import type { RateLimits } from '../access/rate-limits.ts'
 import {
@@ -161,6 +162,14 @@ export class SessionAccess {
     this.#audited(ref, what, (principal) => {
       if (this.control.isEnabled) authorizeRead(this.#rights(principal), range)
     })
+  }
+
+  /** Each answer follows the caller's current permissions. */
+  mayWrite(ref: PrincipalRef): MayWrite {
+    return (key) =>
+      this.rehearse(() =>
+        this.authorize(ref, 'range', (who) => needRange(this.#rights(who), 'write', { key })),
+      ) === undefined
   }
 
   /** Runs the permission check `need`. If it throws, the denial is audited under the name `what`. */

@@ -11,6 +11,7 @@ import {
   encodeRangeReply,
   encodeStoreReply,
 } from '../../core/model/wire.ts'
+import { shownBatch, shownKeys, shownTxn } from '../access/host-secrets.ts'
 import { encodeRenewal, malformed } from '../client/protocol.ts'
 import { decodeWatchRequest } from '../client/watch-request.ts'
 import type { GroupRoute } from '../groups/group-routes.ts'
@@ -53,7 +54,8 @@ export class StoreRequests {
           this.#replies.reply(request.id, error, () => {
             // It is read after this: see `range`.
             if (command.type === 'txn' && isReadOnly(command)) check()
-            return reply === undefined ? null : encodeStoreReply(reply)
+            if (reply?.ok !== true || reply.type !== 'txn') return reply ? encodeStoreReply(reply) : null
+            return encodeStoreReply({ ...reply, reply: shownTxn(reply.reply, this.#access.mayWrite(ref)) })
           })
         }),
       )
@@ -74,7 +76,8 @@ export class StoreRequests {
     host.readTxn(command, consistencyFrom(consistency), (error, reply) =>
       this.#replies.reply(request.id, error, () => {
         this.#access.authorizeCommand(command, ref, host.model)
-        return reply === undefined ? null : encodeStoreReply({ ok: true, type: 'txn', reply })
+        if (reply === undefined) return null
+        return encodeStoreReply({ ok: true, type: 'txn', reply: shownTxn(reply, this.#access.mayWrite(ref)) })
       }),
     )
   }
@@ -91,7 +94,7 @@ export class StoreRequests {
         this.#replies.reply(request.id, error, () => {
           // Once more by the state that was read: a right that was taken away before the read began is gone by then.
           check()
-          return reply === undefined ? null : encodeRangeReply(reply)
+          return reply === undefined ? null : encodeRangeReply(shownKeys(reply, this.#access.mayWrite(ref)))
         }),
       ),
     )
@@ -137,15 +140,19 @@ export class StoreRequests {
   watch({ id, body, ref }: OwnedRequest): void {
     const range = this.#access.clientRange(decodeWatchRequest(body), ref)
     const check = (): void => this.#access.authorizeRead(range, ref, 'watch')
+    const mayWrite = this.#access.mayWrite(ref)
     this.#gate.follow(id, check, (isCancelled, started) => {
       const parts = {
-        push: (part: WatchBatch) => this.#replies.push(id, encodedFirstParts(part)),
+        push: (part: WatchBatch) => this.#replies.push(id, encodedFirstParts(shownBatch(part, mayWrite))),
         fail: (error: AlthingError) => {
           this.#replies.cancel(id)
           this.#replies.fail(id, error)
         },
       }
-      const sink = { push: (batch: WatchBatch) => this.#replies.push(id, encodedPartsOf(batch)), parts }
+      const sink = {
+        push: (batch: WatchBatch) => this.#replies.push(id, encodedPartsOf(shownBatch(batch, mayWrite))),
+        parts,
+      }
       this.#gate.host.watch(range, sink, isCancelled, started)
     })
   }

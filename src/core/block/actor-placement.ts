@@ -1,4 +1,4 @@
-// How an actor's id leads to its owner. Hosts write these keys, and gateways read them.
+// How an actor's id leads to its owner. Hosts write these keys, gateways read them, and a cluster guards them.
 import { textHash } from '../base/text-hash.ts'
 import { keySegment } from './names.ts'
 
@@ -8,6 +8,13 @@ export const actorsPrefix = '/althing/actors/'
 export function placementKeys(type: string): Record<'root' | 'kind' | 'owners', string> {
   const root = `${actorsPrefix}${keySegment('name', type)}/`
   return { root, kind: `${root}kind`, owners: `${root}live/owners/` }
+}
+
+const hostKey = new RegExp(`^${actorsPrefix}[^/]*/live/hosts/`)
+
+/** Whether the key is a host's record, whose `secret` lets a process call its actors. */
+export function hasSecret(key: string): boolean {
+  return hostKey.test(key)
 }
 
 export function partitionOf(id: string, partitions: number): number {

@@ -1,5 +1,6 @@
 import { isLoopback, parseAddress } from '../../core/contracts/address.ts'
 import { acceptedWeaknesses } from '../../core/block/accepted-weaknesses.ts'
+import { shownKeys } from '../../cluster/access/host-secrets.ts'
 import { node as nodeRef } from '../../cluster/access/principal.ts'
 import type { RangeReply, RangeRequest } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -195,7 +196,7 @@ export function servedNode(node: ClusterNode, access?: HttpAccess): ServedNode {
         node.assertServing()
         node.host.range(range, 'serializable', (error, reply) => {
           if (reply === undefined) reject(error)
-          else resolve(reply)
+          else resolve(shownKeys(reply, () => access?.control.isEnabled !== true))
         })
       }),
     operate: (name, argument) => {
