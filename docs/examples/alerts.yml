@@ -301,8 +301,8 @@ groups:
         expr: max by (cluster) (althing_findings{check="dead-letters",severity="warning"}) > 0
         labels: { severity: ticket }
         annotations:
-          summary: 'Actors or outboxes have dead letters'
-          description: 'Run althing doctor to find them. Fix the cause, then run althing actors replay-all or outbox.retry().'
+          summary: 'Actors, tasks or outboxes have dead letters'
+          description: 'Run althing doctor to find them. Fix the cause, then run althing actors replay-all, althing compute replay or outbox.retry().'
           runbook_url: 'docs/operations/runbook.md#althingdeadletters'
       - alert: AlthingScheduleFailed
         expr: max by (cluster) (althing_findings{check="failed-schedules",severity="warning"}) > 0

@@ -64,13 +64,13 @@ const tasks = table(simulated, [
 
 const commands = table(inMemory, [
   limit(
-    "characters of a command's output",
+    "characters of a command's stderr",
     { max: 32_768, isCostly: true },
     'cut',
     async ({ compute }, n) => {
       await compute.work({ commands: [process.execPath] })
-      const command = [process.execPath, '-e', `process.stdout.write('x'.repeat(${n}))`]
-      return (await compute.run<{ stdout: string }>({ command })).stdout.length
+      const command = [process.execPath, '-e', `process.stderr.write('x'.repeat(${n}))`]
+      return (await compute.run<{ stderr: string }>({ command })).stderr.length
     },
   ),
 ])

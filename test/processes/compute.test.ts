@@ -77,7 +77,12 @@ onLinux('a program gets its input, and is killed with its children', async () =>
     stdout: '[1]',
     stderr: '$(x); ü\n',
   })
-  expect(await compute.run(sh('yes | head -c 40000'))).toMatchObject({ isTruncated: true })
+  expect(await compute.run(sh('yes | head -c 300000'))).toEqual({ stdout: 'y\n'.repeat(150_000), stderr: '' })
+  expect(await compute.run(sh('yes | head -c 2000000; echo end'))).toEqual({
+    stdout: `${'y\n'.repeat(16_382)}end\n`,
+    stderr: '',
+    isTruncated: true,
+  })
   await expect(compute.run(sh('echo no >&2; exit 7'), null, once)).rejects.toThrow(
     'sh ended with exit code 7: no',
   )

@@ -16,7 +16,7 @@ export const compute = {
   reserve: {
     compute: {
       runs: ['compute/live/runs/'],
-      upkeep: ['compute/(scheduler|live/(workers|tasks)/|ended/|expiry/)'],
+      upkeep: ['compute/(scheduler|live/(workers|tasks)/|ended/|dead/|expiry/)'],
     },
   },
   operations: { compute: () => import('./compute-operations.ts') },

@@ -1,7 +1,7 @@
 import type { Operation } from '../../core/contracts/store.ts'
 import { Expiry } from '../../core/block/expiry.ts'
-import { deleteKey } from '../../core/block/key-operations.ts'
-import type { EndRecord, TaskRecord } from './records.ts'
+import { deleteKey, putJson } from '../../core/block/key-operations.ts'
+import type { DeadRecord, EndRecord, TaskRecord } from './records.ts'
 
 const root = '/althing/compute/'
 /** The scheduler keeps a copy of everything below this. So inputs and results lie elsewhere. */
@@ -27,6 +27,8 @@ export const keys = {
   /** The checkpoints of tasks. */
   saved: `${root}saved/`,
   ended: `${root}ended/`,
+  /** Dead letters. Their inputs stay under `inputs`. */
+  dead: `${root}dead/`,
   /** Named checkpoints. */
   checkpoints: `${root}checkpoints/`,
 } as const
@@ -45,7 +47,10 @@ export function removal(id: string): Operation[] {
 export function ending(id: string, task: TaskRecord, end: Omit<EndRecord, 'name' | 'attempts'>): Operation[] {
   const attempts = (task.retry?.failures ?? 0) + (end.worker === undefined ? 0 : 1)
   const record: EndRecord = { ...end, name: task.name, attempts }
-  return [...removal(id), ...endedTasks.put(id, record, end.atMs + task.keepMs)]
+  const kept = endedTasks.put(id, record, end.atMs + task.keepMs)
+  if (end.failure === undefined || task.keepsFailure !== true) return [...removal(id), ...kept]
+  const dead: DeadRecord = { task: { ...task, retry: undefined }, atMs: end.atMs, error: end.failure.message }
+  return [deleteKey(keys.tasks + id), deleteKey(keys.saved + id), putJson(keys.dead + id, dead), ...kept]
 }
 
 /** The ids of its gang, or its own. */

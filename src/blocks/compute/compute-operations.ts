@@ -7,7 +7,7 @@ import { type Given, operationsOn, type Desk } from '../../core/block/operation.
 import { quickField, jsonFrom, text, whole, wholeFrom } from '../../core/block/operation-fields.ts'
 import { computeStatus, schedulerSettings, taskReport } from './compute-schemas.ts'
 import { ComputeService } from './compute-service.ts'
-import { formatReport, formatStatus } from './format-compute.ts'
+import { formatDeadTasks, formatReport, formatStatus } from './format-compute.ts'
 import { placements, policies } from './scheduling/settings.ts'
 import type { Runnable, TaskOptions } from './task-options.ts'
 
@@ -129,6 +129,34 @@ export const operations = {
       return { isCancelled }
     },
     show: ({ isCancelled }) => (isCancelled ? 'cancelled\n' : 'no such task is waiting or running\n'),
+  }),
+  dead: read({
+    http: 'GET /compute/dead',
+    summary: 'list the dead letters: submitted tasks whose attempts have all failed',
+    input: {
+      after: id.optional().describe('the last id of the previous page'),
+      limit: wholeFrom(1, 1_000).default(100).describe('the maximum number of results'),
+    },
+    answer: z.array(z.object({ id: z.string(), name: z.string(), atMs: z.number(), error: z.string() })),
+    run: async (compute, page, { signal, timeoutMs }) =>
+      await compute.deadLetters({ ...page, signal, timeoutMs }),
+    show: formatDeadTasks,
+  }),
+  replay: change({
+    http: 'POST /compute/dead/{id}/replay',
+    summary: 'run a failed task again, with a fresh set of attempts',
+    input: { id },
+    answer: z.object({ id: z.string() }),
+    run: (compute, { id }, call) => compute.replayDeadLetter(id, call).then(() => ({ id })),
+    show: ({ id }) => textLines([`queued ${id}`]),
+  }),
+  drop: change({
+    http: 'DELETE /compute/dead/{id}',
+    summary: 'delete a dead letter',
+    input: { id },
+    answer: z.object({ id: z.string() }),
+    run: (compute, { id }, call) => compute.dropDeadLetter(id, call).then(() => ({ id })),
+    show: ({ id }) => textLines([`dropped ${id}`]),
   }),
   deploy: change({
     http: 'PUT /compute/services/{name}',

@@ -1,6 +1,7 @@
 import { detached } from '../../core/base/async-context.ts'
 import { lateModule } from '../../core/base/late-module.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { type Listing, pagedListing } from '../../core/contracts/listing.ts'
 import type { CallOptions, Operation } from '../../core/contracts/store.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
@@ -17,6 +18,7 @@ import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import type { FileService } from '../files/file-service.ts'
 import { type NamedCheckpoint, openCheckpoint } from './checkpoint.ts'
 import { keys } from './compute-keys.ts'
+import { type DeadTask, type DeadTaskOptions, listDeadTasks, resolveDeadTask } from './dead-tasks.ts'
 import type { DataSet } from './map-reduce/data-set.ts'
 import type { Key } from './map-reduce/job-definition.ts'
 import type { MapReduceOptions } from './map-reduce/job-run.ts'
@@ -184,12 +186,7 @@ export class ComputeService extends Service {
     input?: unknown,
     options: SubmitOptions = {},
   ): Promise<SubmittedTask<Result>> {
-    this.assertOpen()
-    const { id = randomId(this.world) } = options
-    return this.#handle(
-      id,
-      await this.#board.add(taskSpec(what, options), new Map([[keySegment('id', id), input]]), options),
-    )
+    return await this.#submit(what, input, options, false)
   }
 
   /**
@@ -205,7 +202,7 @@ export class ComputeService extends Service {
     const { signal } = options
     // Were the write aborted half way, the task could run without anybody to cancel it.
     const task = await this.whileOpen(signal, () =>
-      this.submit<Result>(what, input, { ...options, signal: undefined }),
+      this.#submit<Result>(what, input, { ...options, signal: undefined }, true),
     )
     try {
       return await task.result({ signal })
@@ -228,8 +225,13 @@ export class ComputeService extends Service {
     if (!Array.isArray(inputs) || inputs.length === 0 || inputs.length > gangMax)
       throw invalidArgument('inputs', inputs, `a list of 1 to ${gangMax} inputs`)
     const { id = randomId(this.world) } = options
+    const keepsFailure = options.keepFor === undefined || undefined
     const gang = { id: keySegment('id', id), size: inputs.length }
-    const spec = { ...taskSpec(what, { ...options, preemptible: false, speculate: false }), gang }
+    const spec = {
+      ...taskSpec(what, { ...options, preemptible: false, speculate: false }),
+      gang,
+      keepsFailure,
+    }
     const isNew = await this.#board.add(
       spec,
       new Map(inputs.map((input, i) => [keySegment('id', `${id}.${i}`), input])),
@@ -253,6 +255,38 @@ export class ComputeService extends Service {
   async cancel(id: string, options?: CallOptions): Promise<boolean> {
     this.assertOpen()
     return await this.#board.cancel(keySegment('id', id), callOptions(options))
+  }
+
+  /** Lists the tasks of `submit` and `gang` that have failed for good, by id. Those with `keepFor` are not kept. */
+  deadLetters(options: DeadTaskOptions = {}): Listing<DeadTask, DeadTask[]> {
+    const read = async (given: DeadTaskOptions): Promise<DeadTask[]> => {
+      this.assertOpen()
+      return await listDeadTasks(this.store, callOptions(given, ['after', 'limit', ...callNames]))
+    }
+    const next = (last?: DeadTask) => last && read({ ...options, after: last.id })
+    return pagedListing(
+      () => read(options),
+      (page) => page,
+      (page) => next(page.at(-1)),
+    )
+  }
+
+  /**
+   * Runs a failed task again from the start, with its id, input and options, and with the failed members of its gang.
+   * @throws `not-found` if it has no dead letter.
+   */
+  async replayDeadLetter(id: string, options?: CallOptions): Promise<void> {
+    this.assertOpen()
+    await resolveDeadTask({ store: this.store, world: this.world }, id, 'replay', callOptions(options))
+  }
+
+  /**
+   * Deletes the dead letter of a task, and those of its gang.
+   * @throws `not-found` if it has none.
+   */
+  async dropDeadLetter(id: string, options?: CallOptions): Promise<void> {
+    this.assertOpen()
+    await resolveDeadTask({ store: this.store, world: this.world }, id, 'drop', callOptions(options))
   }
 
   /** Keeps instances of a function or program running until `undeploy`. Deploying a change replaces them one at a time. */
@@ -358,6 +392,19 @@ export class ComputeService extends Service {
   async dryRun(what: Runnable, options: SubmitOptions = {}): Promise<TaskReport> {
     const spec = taskSpec(what, options)
     return await (await this.#view({ signal: options.signal })).dryRun(spec)
+  }
+
+  async #submit<Result>(what: Runnable, input: unknown, options: SubmitOptions, isAwaited: boolean) {
+    this.assertOpen()
+    const { id = randomId(this.world), keepFor } = options
+    const spec = {
+      ...taskSpec(what, options),
+      keepsFailure: (!isAwaited && keepFor === undefined) || undefined,
+    }
+    return this.#handle<Result>(
+      id,
+      await this.#board.add(spec, new Map([[keySegment('id', id), input]]), options),
+    )
   }
 
   async #view({ signal, timeoutMs, quick }: ViewOptions, id?: string): Promise<PoolView> {

@@ -1,6 +1,7 @@
 import { formatTable } from '../../core/base/format-table.ts'
 import { formatTime } from '../../core/base/format-time.ts'
 import { textLines } from '../../core/base/text-lines.ts'
+import type { DeadTask } from './dead-tasks.ts'
 import { progressBar } from './map-reduce/progress-bar.ts'
 import type { ComputeStatus, TaskReport, WorkerStatus } from './pool-view.ts'
 import { formatResource, type ResourceName } from './resources.ts'
@@ -47,6 +48,11 @@ export function formatStatus({ workers, tenants, tasks, services, jobs }: Comput
     ]),
     ...table(['JOB', 'STAGES'], jobs, ({ name, stages }) => [name, progressBar(stages)]),
   ].join('\n')
+}
+
+export function formatDeadTasks(tasks: readonly DeadTask[]): string {
+  const rowOf = ({ id, name, atMs, error }: DeadTask): Row => [id, name, formatTime(atMs), error]
+  return table(['ID', 'NAME', 'FAILED AT', 'ERROR'], tasks, rowOf)[0] ?? 'there are no dead letters\n'
 }
 
 export function formatReport({ summary, state, failure, obstacles }: TaskReport): string {

@@ -8,6 +8,7 @@ export {
   type SubmittedTask,
   type TasksOf,
 } from './compute-service.ts'
+export type { DeadTask, DeadTaskOptions } from './dead-tasks.ts'
 export type { DataSet } from './map-reduce/data-set.ts'
 export type { FileFormat } from './map-reduce/file-format.ts'
 export type { Key, MapContext, MapReduceJob } from './map-reduce/job-definition.ts'

@@ -34,6 +34,8 @@ export interface TaskSpec {
   readonly backoff?: BackoffRange
   readonly timeoutMs?: number
   readonly keepMs: number
+  /** Nobody may be waiting for it, and its submitter set no `keepFor`. So a failure leaves a dead letter. */
+  readonly keepsFailure?: true | undefined
   readonly isPreemptible: boolean
   readonly isSpeculative: boolean
 }
@@ -112,6 +114,12 @@ export interface EndRecord {
   readonly worker?: string
   readonly result?: unknown
   readonly failure?: TaskFailure
+}
+
+export interface DeadRecord {
+  readonly task: TaskRecord
+  readonly atMs: number
+  readonly error: string
 }
 
 /** The resource usage that a worker measures. */

@@ -6,7 +6,14 @@ import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, Operation, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { EndWatch } from '../../core/block/end-watch.ts'
-import { isAbsent, putJson, readKeys, recordIn, writtenAt } from '../../core/block/key-operations.ts'
+import {
+  deleteKey,
+  isAbsent,
+  putJson,
+  readKeys,
+  recordIn,
+  writtenAt,
+} from '../../core/block/key-operations.ts'
 import { nameOfSegment, randomId } from '../../core/block/names.ts'
 import { boundedJson } from '../../core/messages/bounded-json.ts'
 import { currentTraceparent } from '../../core/messages/message.ts'
@@ -37,9 +44,10 @@ export class TaskBoard {
   async add(
     spec: Omit<TaskRecord, 'nonce' | 'atMs'>,
     inputs: ReadonlyMap<string, unknown>,
-    options: CallOptions,
+    options: CallOptions & { readonly id?: string },
   ): Promise<boolean> {
     const world = this.#world
+    const hasGivenId = options.id !== undefined
     const parent = RunningTask.current
     // The steps of a map-reduce job are Althing's own tasks.
     const isUsers = spec.job === undefined
@@ -57,6 +65,7 @@ export class TaskBoard {
     }
     const then = [...inputs].flatMap(([id, input]): Operation[] => [
       putJson(keys.tasks + id, record),
+      ...(hasGivenId ? [deleteKey(keys.dead + id)] : []),
       {
         op: 'put',
         key: keys.inputs + id,

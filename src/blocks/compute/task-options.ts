@@ -36,7 +36,7 @@ export interface TaskOptions extends ResourceOptions {
   readonly backoff?: BackoffOption
   /** The time limit for each attempt. Default: none. */
   readonly timeout?: Duration
-  /** How long the task's result is kept. Default `'1h'`. */
+  /** How long the task's result is kept. Default `'1h'`, and a submitted task that fails stays as a dead letter. */
   readonly keepFor?: Duration
   /** Whether the scheduler may stop this task to make room for another. Default: true. */
   readonly preemptible?: boolean

@@ -120,3 +120,21 @@ test('dates keep their type and value between the tasks of a map-reduce job', ()
     const result = await compute.mapReduce('latest', { inputs: [[1, 9], [5]] })
     expect(await result.toArray()).toEqual([['latest', new Date(9)]])
   }))
+
+test('a date in params stays one, and a value whose content would be lost fails the job', () =>
+  simulate(async (app) => {
+    class Sum {
+      readonly #total = 1
+      get total(): number {
+        return this.#total
+      }
+    }
+    const job: MapReduceJob<string, string, unknown, { since: Date }> = {
+      map: (kind, emit, { params }) => emit(kind, kind === 'sum' ? new Sum() : params.since.getTime()),
+    }
+    const compute = new ComputeService(app)
+    await compute.work({ tasks: { job } })
+    const run = (kind: string) => compute.mapReduce('job', { input: [kind], params: { since: new Date(7) } })
+    expect(await (await run('date')).toArray()).toEqual([['date', 7]])
+    await expect(run('sum')).rejects.toThrow('an instance of Sum with private fields')
+  }))

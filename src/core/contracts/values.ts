@@ -42,14 +42,7 @@ export function valueJson(field: string, value: unknown, dialect: ValueDialect =
   })
 }
 
-/**
- * For work in progress that Althing sets aside and resumes, such as partial results and checkpoints. The work must not notice the
- * pause, so a `NaN`, `Map`, `Set` or typed array is kept. Read it with {@link parseWorkingJson}.
- */
-export function workingJson(field: string, value: unknown): string {
-  return valueJson(field, value, 'lossless')
-}
-
+/** For work that Althing has set aside, such as partial results and checkpoints. It keeps a `NaN`, `Map`, `Set` or typed array. */
 export function parseWorkingJson(text: string): unknown {
   return text === '' ? undefined : parseExactJson(text, 'lossless')
 }

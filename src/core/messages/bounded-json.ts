@@ -1,6 +1,6 @@
 import { bytesFromText } from '../base/bytes.ts'
 import { refusal } from '../contracts/errors.ts'
-import { resultJson, workingJson, type ValueDialect } from '../contracts/values.ts'
+import { resultJson, type ValueDialect } from '../contracts/values.ts'
 import { dataText } from './message.ts'
 
 /** Of an input or result of a step, a workflow or an actor's call. Each of them can keep what another hands it. */
@@ -29,12 +29,8 @@ export function boundedResult(
   return bounded(field, resultJson(field, value, dialect), bytesMax)
 }
 
-/** The same for work in progress. */
-export function boundedWork(field: string, value: unknown, bytesMax = bytesMaxDefault): Uint8Array {
-  return bounded(field, workingJson(field, value), bytesMax)
-}
-
-function bounded(field: string, text: string, bytesMax: number): Uint8Array {
+/** Throws `too-large`. */
+export function bounded(field: string, text: string, bytesMax: number): Uint8Array {
   const bytes = bytesFromText(text)
   if (bytes.length <= bytesMax) return bytes
   const message = `${field} has ${bytes.length} bytes as JSON, but may have at most ${bytesMax}; store it elsewhere and pass its name`

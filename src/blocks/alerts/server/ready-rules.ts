@@ -397,9 +397,9 @@ export const readyRules: readonly AlertRule[] = [
   {
     name: 'AlthingDeadLetters',
     ...found('dead-letters', 'warning'),
-    summary: 'Actors or outboxes have dead letters',
+    summary: 'Actors, tasks or outboxes have dead letters',
     advice:
-      'Run althing doctor to find them. Fix the cause, then run althing actors replay-all or outbox.retry().',
+      'Run althing doctor to find them. Fix the cause, then run althing actors replay-all, althing compute replay or outbox.retry().',
   },
   {
     name: 'AlthingScheduleFailed',

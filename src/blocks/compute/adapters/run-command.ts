@@ -8,11 +8,12 @@ import { nameOfSegment } from '../../../core/block/names.ts'
 import { ProcessGroup } from './process-group.ts'
 import type { Warden } from './warden.ts'
 
-const keptChars = 32 * 1024
+const tailChars = 32 * 1024
+const maxResultBytes = 512 * 1024
 /** A daemon that has left the group may hold the output open for ever. */
 const outputMs = 5_000
 
-/** Runs a program with the task's input as JSON on its standard input. The result is the end of its output. */
+/** Runs a program with the task's input as JSON on its standard input. The result is its output, or the end if that does not fit. */
 export async function runCommand(
   world: World,
   warden: Warden,
@@ -26,9 +27,8 @@ export async function runCommand(
     stdio: ['pipe', service === undefined ? 'pipe' : 'inherit', 'pipe'],
   })
   const { child } = group
-  const [stdout, stderr] = [tailOf(child.stdout), tailOf(child.stderr)]
-  let stdoutChars = 0
-  child.stdout?.on('data', (text: string) => (stdoutChars += text.length))
+  const stdout = tailOf(child.stdout, maxResultBytes)
+  const stderr = tailOf(child.stderr, tailChars)
   if (service !== undefined) child.stderr?.on('data', (text: string) => process.stderr.write(text))
   // A program need not read its input.
   child.stdin?.on('error', () => {}).end(call.input)
@@ -37,19 +37,24 @@ export async function runCommand(
   const work = group.ended.then(async (how): Promise<TaskOutcome> => {
     await settledWithin(world, closed, outputMs)
     for (const stream of child.stdio) stream?.destroy()
-    const isTruncated = stdoutChars > keptChars || undefined
-    if (how === undefined)
-      return { result: jsonBytes({ stdout: stdout(), stderr: stderr(), isTruncated }), writes: [] }
+    if (how === undefined) return { result: resultOf(stdout(), stderr()), writes: [] }
     return failed([`${name} ${how}`, stderr().trim().slice(-1_000)].filter(Boolean).join(': '))
   })
   void withinGrace(world, work, signal).then(() => group.signal('SIGKILL'))
   return await warden.watch(group, call, signal, work)
 }
 
-function tailOf(stream: Readable | null): () => string {
+function resultOf(stdout: string, stderr: string): Uint8Array {
+  const whole = jsonBytes({ stdout, stderr })
+  if (whole.length <= maxResultBytes) return whole
+  return jsonBytes({ stdout: stdout.slice(-tailChars), stderr, isTruncated: true })
+}
+
+function tailOf(stream: Readable | null, maxChars: number): () => string {
   let tail = ''
   stream?.setEncoding('utf8').on('data', (text: string) => {
-    tail = (tail + text).slice(-keptChars)
+    tail += text
+    if (tail.length > 2 * maxChars) tail = tail.slice(-maxChars)
   })
-  return () => tail
+  return () => tail.slice(-maxChars)
 }

@@ -7,7 +7,11 @@
 // Texts are their count (4 bytes), the length of each (7 bits to a byte), and all of them in UTF-8. Cutting one string is several times as fast as parsing JSON.
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import { asBuffer } from '../../../core/base/bytes.ts'
-import { parseWorkingJson, valueJson } from '../../../core/contracts/values.ts'
+import { isDate } from '../../../core/base/any-realm.ts'
+import { exactJson } from '../../../core/base/exact-json.ts'
+import { hiddenStateOf } from '../../../core/base/hidden-state.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
+import { parseWorkingJson } from '../../../core/contracts/values.ts'
 import { type Column, type Texts, textsOf } from './column.ts'
 import type { Key } from './job-definition.ts'
 
@@ -40,7 +44,7 @@ export function draftChunk(pairs: Pairs, style: ChunkStyle): { chars: number; by
   if (style.hasColumns !== true) {
     const flat: unknown[] = []
     for (const [at, key] of pairs.keys.entries()) flat.push(key, pairs.values[at])
-    const text = valuesJson(flat)
+    const text = taskJson('a value', flat)
     return { chars: text.length, bytes: () => packed(Buffer.from(text)) }
   }
   const both = [columnOf(pairs.keys), columnOf(pairs.values)]
@@ -66,12 +70,19 @@ export function readChunk(given: Uint8Array): Chunk {
 function columnOf(items: readonly unknown[]): Written {
   const joined = textsOf(items)
   // UTF-8 cannot hold half of a surrogate pair.
-  return joined === undefined || hasHalfPair(joined.text) ? { text: valuesJson(items) } : joined
+  return joined === undefined || hasHalfPair(joined.text) ? { text: taskJson('a value', items) } : joined
 }
 
-/** `combine` gets some values as they were emitted and others from a chunk, and must see no difference. */
-function valuesJson(items: readonly unknown[]): string {
-  return valueJson('a value', items, 'lossless+dates')
+/**
+ * For what travels between tasks. `combine` gets some values as they were emitted and others from a chunk, so a part
+ * whose content would be lost is refused. An invalid date, as from a bad row, becomes `null`.
+ */
+export function taskJson(field: string, value: unknown): string {
+  return exactJson(value, 'lossless+dates', ({ kind, part, place, shown, allowed }) => {
+    if (kind === 'converted' || isDate(part) || (kind === 'lost' && hiddenStateOf(part) === 'aside')) return
+    const message = `${field} cannot be written as JSON: ${place || 'it'} is ${shown}, but must be ${allowed}`
+    throw refusal('invalid-argument', message, { field })
+  })
 }
 
 function hasHalfPair(text: string): boolean {

@@ -6,12 +6,12 @@ import { textFromBytes } from '../../../core/base/bytes.ts'
 import { jsonBytes } from '../../../core/base/json-bytes.ts'
 import { checkedName } from '../../../core/block/names.ts'
 import type { FileService } from '../../files/file-service.ts'
-import { boundedWork } from '../../../core/messages/bounded-json.ts'
+import { bounded } from '../../../core/messages/bounded-json.ts'
 import { jsonIn } from '../../queues/job-record.ts'
 import type { StageProgress, TaskSpec } from '../records.ts'
 import { type TaskOptions, taskSpec } from '../task-options.ts'
 import type { Machine, OpenMachine } from '../workers/machine.ts'
-import type { Chunk, ChunkStyle, Pairs } from './chunk-format.ts'
+import { type Chunk, type ChunkStyle, type Pairs, taskJson } from './chunk-format.ts'
 import { ChunkWriter, LostData, readSegment } from './chunks.ts'
 import { copyItems, lengthOf } from './column.ts'
 import { checkedFormat } from './file-format.ts'
@@ -107,7 +107,7 @@ export class JobRun {
     wholeNumber('partitions', partitions, 1, partitionsMax)
     this.#parts = parts
     // A copy: a lost part must be computed with the same parameters, whatever the caller has done to them since.
-    const text = textFromBytes(boundedWork('params', params, paramsBytesMax))
+    const text = textFromBytes(bounded('params', taskJson('params', params), paramsBytesMax))
     this.#params = { params: jsonIn(jsonBytes(params)), markedParams: text.includes('\t') ? text : undefined }
     this.#options = { ...options, input: undefined, inputs: undefined, params: undefined }
     this.#spec = {

@@ -3,7 +3,7 @@ import type { Pairs } from './chunk-format.ts'
 import type { ChunkWriter } from './chunks.ts'
 import type { AnyJob, Key } from './job-definition.ts'
 import { notEmitted, shown, thrownAt } from './job-errors.ts'
-import { snapshot } from './snapshot.ts'
+import { snapshot } from '../../../core/base/snapshot.ts'
 
 export interface ReducingParts {
   readonly job: AnyJob

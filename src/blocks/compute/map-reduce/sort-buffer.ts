@@ -1,12 +1,11 @@
 import { textHash } from '../../../core/base/text-hash.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
-import { workingJson } from '../../../core/contracts/values.ts'
-import type { Chunk, Pairs } from './chunk-format.ts'
+import { type Chunk, type Pairs, taskJson } from './chunk-format.ts'
 import type { ChunkWriter, Segment } from './chunks.ts'
 import { type Column, copyItems, itemAt, lengthOf, textsOf } from './column.ts'
 import type { AnyJob, Key } from './job-definition.ts'
 import { keyOrder } from './key-order.ts'
-import { snapshot } from './snapshot.ts'
+import { snapshot } from '../../../core/base/snapshot.ts'
 
 /** Of a key or a value in the heap, beside its text. */
 const overheadBytes = 40
@@ -127,7 +126,7 @@ function bytesOf(column: Column): number {
   let chars = 0
   for (let at = 0; at < length; at += step) {
     const item = itemAt(column, at)
-    chars += typeof item === 'string' ? item.length : workingJson('a value', [item]).length
+    chars += typeof item === 'string' ? item.length : taskJson('a value', [item]).length
   }
   return length * overheadBytes + 2 * chars * step
 }

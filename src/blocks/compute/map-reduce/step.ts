@@ -37,7 +37,7 @@ export type StepWork =
 export interface StepParams {
   /** As plain JSON. */
   readonly params: unknown
-  /** Their `workingJson`, if plain JSON may have lost a part. */
+  /** Their `taskJson`, if plain JSON may have lost a part. */
   readonly markedParams?: string
 }
 

@@ -5,7 +5,7 @@ import type { RetryWish } from '../../../core/retries/retry-errors.ts'
 import { deleteKey, putJson, writtenAt } from '../../../core/block/key-operations.ts'
 import type { QueueWrite } from '../../../core/block/shared-writes.ts'
 import { ending, keys, membersOf, removal } from '../compute-keys.ts'
-import { type Retry, type RunRecord, taskBackoff, type TaskFailure } from '../records.ts'
+import { type Retry, type RunRecord, taskBackoff, type TaskFailure, type TaskRecord } from '../records.ts'
 import { isActive, type Pool, type Run, type Task } from './pool.ts'
 
 export interface Now {
@@ -64,7 +64,6 @@ function afterFailure(pool: Pool, run: Run, failure: TaskFailure, now: Now): Que
 }
 
 function retryOrEnd(pool: Pool, task: Task, run: Run, failure: TaskFailure, now: Now): QueueWrite[] {
-  const { id, order: _order, revision: _revision, sinceMs: _sinceMs, shape: _shape, ...record } = task
   const { failures = 0, workers = [], pauseMs = 0, uncounted = 0 } = task.retry ?? {}
   const atMs = now.wallMs
   const { minMs, maxMs } = task.backoff ?? taskBackoff
@@ -95,12 +94,19 @@ function retryOrEnd(pool: Pool, task: Task, run: Run, failure: TaskFailure, now:
       refusedSinceMs: run.wish?.refusedSinceMs ?? task.retry?.refusedSinceMs,
       workers: [...workers, run.worker].slice(-workersRemembered),
     }
-    return [{ ...removing(task), then: [putJson(keys.tasks + id, { ...record, ...grown, retry })] }]
+    return [
+      { ...removing(task), then: [putJson(keys.tasks + task.id, { ...recordOf(task), ...grown, retry })] },
+    ]
   }
   if (losses === undefined) return failing(pool, task, run, failure, atMs)
   const last = task.isAttemptsUnset ? { ...failure, message: crashReason('this task', losses) } : failure
   now.onLost?.(task, last)
   return failing(pool, task, run, last, atMs)
+}
+
+function recordOf(task: Task): TaskRecord {
+  const { id: _id, order: _order, revision: _revision, sinceMs: _sinceMs, shape: _shape, ...record } = task
+  return record
 }
 
 function afterLosses({ isAttemptsUnset }: Task, losses: number | undefined): RetryWish | undefined {
@@ -124,6 +130,9 @@ function failing(pool: Pool, task: Task, run: Run, failure: TaskFailure, atMs: n
     .flatMap((member) => pool.tasks.get(member) ?? [])
     .map((member) => {
       const how = member === task ? { failure, worker: run.worker } : withGang
-      return { ...removing(member), then: ending(member.id, member, { status: 'failed', atMs, ...how }) }
+      return {
+        ...removing(member),
+        then: ending(member.id, recordOf(member), { status: 'failed', atMs, ...how }),
+      }
     })
 }
