@@ -202,8 +202,8 @@ export const actorMutations: readonly Mutation[] = [
   {
     name: 'actor-repeats-an-effect-under-a-new-id',
     file: 'blocks/actors/delivery/outbox.ts',
-    find: 'record, orderOf(kv.key), view',
-    replace: 'record, orderOf(kv.key) + this.#silo.nowMs, view',
+    find: 'record, start, { view',
+    replace: 'record, start + this.#silo.nowMs, { view',
     source: 'a target knows a repeat only by its id',
     recipe: 'actors',
     expected: ['effects-once'],
@@ -272,8 +272,8 @@ export const actorMutations: readonly Mutation[] = [
   {
     name: 'actor-destroy-discards-later-tells',
     file: 'blocks/actors/methods/pending-tells.ts',
-    find: '(request?.modRevision ?? Infinity)',
-    replace: 'Infinity',
+    find: 'kv.modRevision < modRevision',
+    replace: 'kv.modRevision < Infinity',
     source: 'a tell that was sent after the request belongs to the next actor with this id',
     test: 'blocks/actors/slow-actors.test.ts',
   },
@@ -296,7 +296,7 @@ export const actorMutations: readonly Mutation[] = [
   {
     name: 'actor-forgets-a-key-with-its-receipt',
     file: 'blocks/actors/receipts/kept-keys.ts',
-    find: 'kind.keepKeysMs > actorLimits.timeoutMsMax || ',
+    find: 'keepMsOf(kind, request) <= actorLimits.timeoutMsMax && ',
     replace: '',
     source: 'a workflow may repeat a step hours later',
     test: 'blocks/actors/kept-keys.test.ts',

@@ -63,6 +63,29 @@ test('effects happen once and only after a commit, though their host dies before
   })
 })
 
+test('a job that its dead host has delivered is not added again after its id has become free', () =>
+  simulate(async (app, bed) => {
+    const { orders, queue } = openOrders(app)
+    const jobs: number[] = []
+    const worker = queue.process(({ data }) => void jobs.push(data))
+    const first = bed.spawn('first', async (own) => {
+      const txn: App['store']['txn'] = (request, options) =>
+        request.then?.some(({ op, key }) => op === 'delete' && key.includes('/outbox/'))
+          ? new Promise(() => {})
+          : own.store.txn(request, options)
+      await openOrders(own, overriding(own.store, { txn })).orders.host()
+    })
+    await orders.call('a', 'place', 1)
+    await sleep(app.world, 1_000)
+    first.crash()
+    await worker.close()
+    await sleep(app.world, 620_000)
+    queue.process(({ data }) => void jobs.push(data))
+    await orders.host()
+    await sleep(app.world, 5_000)
+    expect([jobs, await keysUnder(app.store, '/althing/actors/orders/outbox/')]).toEqual([[1], []])
+  }))
+
 test('an effect that its target refuses becomes a dead letter, and later ones go on', async () => {
   await simulate(async (app) => {
     const { orders, queue, topic } = openOrders(app)

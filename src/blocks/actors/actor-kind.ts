@@ -13,6 +13,7 @@ import { ActorKeys } from './actor-keys.ts'
 import type { ActorContextMethods, ActorsOptions } from './actor-types.ts'
 import type { ActorTarget } from './effect-types.ts'
 import { RetryPolicy } from './retry-policy.ts'
+import { frozenMethods, isRecord, StateDates } from './state-dates.ts'
 import {
   actorDefaults,
   defaultKeepKeysMs,
@@ -61,6 +62,7 @@ export class ActorKind {
   readonly watched: readonly string[]
   /** Methods get {@link initialState} instead. */
   readonly defaults: AnyState
+  readonly dates = new StateDates()
   /** Each part, with the start of its keys. */
   readonly parts: ReadonlyMap<string, string>
   readonly methods: ReadonlyMap<string, AnyMethod>
@@ -97,8 +99,8 @@ export class ActorKind {
     this.watched = namesAmong('watched', options.watched, this.parts, 'state fields')
     this.stated = statedOptions(options)
     this.#options = this.stated
-    this.defaults = withOwnDates(frozenJson('state', { ...state }))
-    this.#hasDates = withOwnDates(this.defaults) !== this.defaults
+    this.defaults = this.dates.own(frozenJson('state', { ...state }))
+    this.#hasDates = this.dates.own(this.defaults) !== this.defaults
     this.#schemas = checkedSchemas('schemas', options.schemas ?? {})
     this.methods = checkedMethods(methods, this.#schemas)
     if (wake !== undefined) assertFunction('wake', wake)
@@ -148,7 +150,9 @@ export class ActorKind {
   }
 
   initialState(): AnyState {
-    return this.#hasDates ? withOwnDates(this.defaults) : this.defaults
+    if (!this.#hasDates) return this.defaults
+    const fields = Object.entries(this.defaults).map(([field, value]) => [field, this.dates.own(value)])
+    return Object.freeze(Object.fromEntries(fields))
   }
 
   /** Throws `invalid-argument` unless `targets` has it. */
@@ -257,41 +261,6 @@ export function frozenJson<T>(field: string, value: T, depth = 0): T {
   } else if (!isDate(value))
     throw invalidArgument(`a value in ${field}`, `a ${value.constructor.name}`, 'JSON')
   return Object.freeze(value)
-}
-
-/** A frozen `Date` can still be changed, so none is shared. Parts of a frozen value that have no date are not copied. */
-export function withOwnDates<T>(value: T): T {
-  if (typeof value !== 'object' || value === null) return value
-  if (isDate(value)) return Object.freeze(new Date(value.getTime())) as T
-  const isPlain = isRecord(value)
-  const parts = isPlain
-    ? Object.entries(value)
-    : Symbol.iterator in value
-      ? [...(value as Iterable<unknown>)]
-      : []
-  const copies = parts.map(withOwnDates)
-  if (copies.every((copy, index) => Object.is(copy, parts[index]))) return value
-  const entries = copies as [string, unknown][]
-  if (Array.isArray(value)) return Object.freeze(copies) as T
-  if (isPlain) return Object.freeze(Object.fromEntries(entries)) as T
-  const collection = value.constructor.name === 'Map' ? new Map(entries) : new Set(copies)
-  return Object.freeze(Object.defineProperties(collection, frozenMethods)) as T
-}
-
-function refuseChange(): never {
-  throw new TypeError("a Map or Set in an actor's state is frozen; change a copy, and pass it to self.set()")
-}
-
-/** `Object.freeze` does not stop these. */
-const frozenMethods = Object.fromEntries(
-  ['set', 'add', 'delete', 'clear'].map((name) => [name, { value: refuseChange }]),
-)
-
-/** A plain object, also one of another realm. */
-function isRecord(value: unknown): value is Record<string, unknown> {
-  if (typeof value !== 'object' || value === null) return false
-  const prototype: unknown = Object.getPrototypeOf(value)
-  return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null
 }
 
 function namesAmong(

@@ -32,6 +32,8 @@ export interface Request {
   readonly input: unknown
   /** The user's key. */
   readonly key: string | undefined
+  /** The caller's own `keepKeysFor`, which its host may not have. */
+  readonly keepMs?: number | undefined
   /** An earlier attempt may have had its effect. */
   readonly isRepeat: boolean
   /** Monotonic. The method does not start after it. */

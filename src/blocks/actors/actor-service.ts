@@ -8,7 +8,9 @@ import type { Duration } from '../../core/base/duration.ts'
 import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { detached } from '../../core/base/async-context.ts'
+import { isPlainJson } from '../../core/base/exact-json.ts'
 import { lateModule } from '../../core/base/late-module.ts'
+import { snapshot } from '../../core/base/snapshot.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { assertKnownOptions, replaces } from '../../core/contracts/known-options.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
@@ -193,7 +195,8 @@ class OpenActors {
   }
 
   async tell(id: string, method: string, input?: unknown, options?: ActorTellOptions): Promise<void> {
-    await (await this.#load()).tell(id, method, input, options)
+    const given = asGiven(input)
+    await (await this.#load()).tell(id, method, given, options)
   }
 
   async cancel(id: string, options?: CallOptions): Promise<boolean> {
@@ -315,7 +318,17 @@ class OpenActors {
 
   #call(id: string, method: string, input: unknown, options: ActorCallOptions | undefined): Promise<unknown> {
     if (this.#caller !== undefined) return this.#caller.call(id, method, input, options)
-    return this.#load().then((caller) => caller.call(id, method, input, options))
+    return this.#callOnceLoaded(id, method, input, options)
+  }
+
+  async #callOnceLoaded(
+    id: string,
+    method: string,
+    input: unknown,
+    options?: ActorCallOptions,
+  ): Promise<unknown> {
+    const given = asGiven(input)
+    return await (await this.#load()).call(id, method, given, options)
   }
 
   async #callBuiltIn(id: string, method: string, input: unknown, options?: CallOptions): Promise<unknown> {
@@ -381,6 +394,11 @@ class OpenActors {
     )
     return this.#loading
   }
+}
+
+/** The caller may change its input while the code loads. */
+function asGiven(input: unknown): unknown {
+  return isPlainJson(input) ? snapshot(input, Infinity) : input
 }
 
 function byId<Item extends string | ActorDeadLetter>(

@@ -182,7 +182,7 @@ export interface ActorsOptions<
     from: number,
   ) => NoInfer<Partial<State> | Promise<Partial<State>>>
   /**
-   * Passes the inputs, results and errors of calls within this process through JSON, as remote calls do. Turn
+   * Also passes the errors and frozen results of calls within this process through JSON, as remote calls do. Turn
    * it on in tests to find code that works only with a single host. Default false.
    */
   readonly copyValues?: boolean

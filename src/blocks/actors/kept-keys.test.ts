@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { keysUnder, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
+import { failureOf, keysUnder, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
 import { TransactionService } from '../transactions/transaction-service.ts'
-import { openCounters, spawnHost } from './actors.test-support.ts'
+import { type Counter, hostScripted, openCounters, spawnHost } from './actors.test-support.ts'
 
 const results = '/althing/actors/counters/results/'
 
@@ -83,4 +83,34 @@ test('a key outlasts its receipt even if its call fills a whole transaction', ()
     await Promise.all(counts.map(call))
     await sleep(app.world, 120_000)
     expect(await Promise.all(counts.map(call))).toEqual([1, 1, 1, 1, 1, 1])
+  }))
+
+test.each([1, 30_000])(
+  'a key outlasts its receipt at the byte limit, with a result of %i characters',
+  (length) =>
+    simulate(async (app) => {
+      let runs = 0
+      const { inside, script, counters } = await hostScripted(app)
+      const fill = (bytes: number) => (self: Counter) => {
+        self.map('entries').set('a', 'x'.repeat(1_000_000))
+        self.map('entries').set('b', 'x'.repeat(bytes))
+        runs++
+        return 'x'.repeat(length)
+      }
+      const { message } = (await failureOf(inside('ada', fill(999_000)))) as Error
+      const [written = 0, limit = 0] = message.match(/\d+(?= bytes)/g)?.map(Number) ?? []
+      const input = script(fill(999_000 - (written - limit) - 50))
+      await counters.call('ada', 'run', input, { key: 'a' })
+      await sleep(app.world, 120_000)
+      expect([await counters.call('ada', 'run', input, { key: 'a' }), runs]).toEqual(['x'.repeat(length), 2])
+    }),
+)
+
+test("a caller's keepKeysFor holds for its calls, although no host sets it", () =>
+  simulate(async (app) => {
+    const counters = openCounters(app, { keepKeysFor: '1h' })
+    await openCounters(app, { keepKeysFor: '1m' }).host()
+    await counters.call('ada', 'add', 1, { key: 'a' })
+    await sleep(app.world, 200_000)
+    expect(await counters.call('ada', 'add', 1, { key: 'a' })).toBe(1)
   }))

@@ -1,11 +1,12 @@
 import { expect, test } from 'vitest'
+import { putJson } from '../../core/block/key-operations.ts'
 import { overriding, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { AlthingError } from '../../core/contracts/errors.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
 import { ActorKeys } from './actor-keys.ts'
 import { ActorKind } from './actor-kind.ts'
-import type { ActorParts } from './actor-parts.ts'
-import { hostScripted, idsOf, openCounters, spawnHost } from './actors.test-support.ts'
+import { type ActorParts, builtIn } from './actor-parts.ts'
+import { type Counter, hostScripted, idsOf, openCounters, spawnHost } from './actors.test-support.ts'
 import { SentTells } from './calling/sent-tells.ts'
 
 test('a call runs after the tells that its process has awaited, through any handle', () =>
@@ -36,6 +37,42 @@ test('a call waits for the retry of an earlier tell, but not for a dead letter',
     )
     await counters.call('ada', 'note', 'new')
     expect(await counters.call('ada', 'notes')).toEqual(['old', 'new'])
+  }))
+
+test('a call fails at once, with the cause, if the tell before it will not be retried in time', () =>
+  simulate(async (app, bed) => {
+    let isDown = true
+    const run = (self: Counter) =>
+      isDown ? Promise.reject(new Error('mail is down')) : self.set('notes', ['old'])
+    await spawnHost(bed, 'host', { hooks: { run, backoff: '1m' } })
+    const counters = openCounters(app)
+    await counters.tell('ada', 'run', '')
+    const startMs = app.world.clock.monotonicMs()
+    await expect(counters.call('ada', 'note', 'refused')).rejects.toMatchObject({
+      code: 'unavailable',
+      outcome: 'none',
+      message: expect.stringContaining("'run' failed: mail is down"),
+    })
+    expect(app.world.clock.monotonicMs() - startMs).toBeLessThan(2_000)
+    isDown = false
+    await sleep(app.world, 55_000)
+    await counters.call('ada', 'note', 'new')
+    expect(await counters.call('ada', 'notes')).toEqual(['old', 'new'])
+  }))
+
+test('a stored destroy discards an earlier tell that a move has given the same revision', () =>
+  simulate(async (app) => {
+    const mail = [{ method: 'run', input: '0' }, { method: builtIn.destroy }, { method: 'add', input: 1 }]
+    const { counters, script, host } = await hostScripted(app, { partitions: 1 })
+    let runs = 0
+    script((self) => (++runs === 1 ? Promise.reject(new Error('busy')) : self.set('count', 100)))
+    await host.close()
+    const keyOf = (index: number) => new ActorKeys('counters').of('mail', 0, `${index}`)
+    const then = mail.map((each, index) => putJson(keyOf(index), { id: 'ada', from: `${index}`, ...each }))
+    await app.store.txn({ then })
+    await counters.host()
+    await sleep(app.world, 5_000)
+    expect(await counters.call('ada', 'get')).toBe(1)
   }))
 
 test('a slow tell holds up no read-only method, no cancel and no other actor', () =>

@@ -103,3 +103,68 @@ test('no Date is shared between actors, fields, or with the code that gave it', 
     expect(await trials.call('ada', 'times')).toEqual([5, 5, 1, 2])
     expect([await trials.call('bob', 'times'), Number(given)]).toEqual([[0, 0, 0, 0], 0])
   }))
+
+test('a Date that is changed in place, without set or before a throw, keeps its stored time', () =>
+  simulate(async (app) => {
+    const trials = new ActorService(app).open('trials', {
+      state: { plan: { ends: [new Date(1)] } },
+      methods: {
+        extend(self, how: 'set' | 'forget' | 'throw') {
+          const { plan } = self.state
+          plan.ends[0]?.setTime(Number(plan.ends[0]) + 1)
+          if (how !== 'forget') self.set('plan', plan)
+          if (how === 'throw') throw new Error('declined')
+        },
+        end: (self) => Number(self.state.plan.ends[0]),
+      },
+    })
+    const host = await trials.host()
+    const afterBoth = async (): Promise<number> => {
+      await trials.call('ada', 'extend', 'forget')
+      await expect(trials.call('ada', 'extend', 'throw')).rejects.toThrow('declined')
+      await trials.call('ada', 'extend', 'forget')
+      await sleep(app.world, 15_000)
+      return await trials.call('ada', 'end')
+    }
+    expect(await afterBoth()).toBe(1)
+    await trials.call('ada', 'extend', 'set')
+    expect([await afterBoth(), await afterBoth()]).toEqual([2, 2])
+    await host.close()
+    await trials.host()
+    expect(await afterBoth()).toBe(2)
+  }))
+
+test('a local call shares neither its input nor a result that can change', () =>
+  simulate(async (app) => {
+    const open = () =>
+      new ActorService(app).open('lists', {
+        state: { count: 0 },
+        wake: () => ({ seen: [] as number[] }),
+        methods: {
+          add(self, input: { item: { n: number }; note?: undefined }) {
+            self.memory.seen.push(input.item.n)
+            self.set('count', Object.keys(input).length)
+            input.item.n = -1
+            return self.memory.seen
+          },
+          seen: (self) => self.memory.seen,
+          count: (self) => self.state.count,
+        },
+      })
+    const lists = open()
+    await lists.host()
+    // The second handle has not loaded its code yet.
+    for (const [id, handle] of [
+      ['a', lists],
+      ['b', open()],
+    ] as const) {
+      const input = { item: { n: 0 }, note: undefined }
+      const calls = [1, 2].map((n) => {
+        input.item.n = n
+        return handle.call(id, 'add', input)
+      })
+      expect([await Promise.all(calls), input.item.n]).toEqual([[[1], [1, 2]], 2])
+      ;(await handle.call(id, 'seen')).pop()
+      expect([await handle.call(id, 'seen'), await handle.call(id, 'count')]).toEqual([[1, 2], 1])
+    }
+  }))

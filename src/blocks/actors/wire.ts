@@ -5,6 +5,7 @@ import { NodeAesGcm } from '../../core/base/aes-gcm.ts'
 import { isError, isPlainObject } from '../../core/base/any-realm.ts'
 import { errorText } from '../../core/base/error-text.ts'
 import { maxJsonBytes, parseExactJson } from '../../core/base/exact-json.ts'
+import { snapshot } from '../../core/base/snapshot.ts'
 import { errorFromJson, type ErrorJson, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { resultJson, valueJson, valueDialects } from '../../core/contracts/values.ts'
 import { type RetryWish, wishOf, withWish } from '../../core/retries/retry-errors.ts'
@@ -41,6 +42,8 @@ export type WireRequest = readonly [
 
 /** `keepsKey` goes with every key: without it, a host of the previous release may forget the key after a minute. */
 export const requestFlags = { isRepeat: 1, keepsKey: 2 } as const
+/** The flags also carry the caller's own `keepKeysFor`, as this number for each second. */
+export const keepSecondFlag = 256
 
 export const answers = { succeeded: 0, failed: 1, refused: 2, again: 3, mayBeStored: 4 } as const
 
@@ -155,14 +158,16 @@ export function copyOf(field: 'input' | 'the result', value: unknown): unknown {
   return json === '' ? undefined : parseExactJson(json)
 }
 
-/** Frozen values that fit. Most are parts of a state, which many calls return. */
+/** Frozen results that fit. Most are parts of a state, which many calls return. */
 const fitting = new WeakSet<object>()
 
-/** As {@link copyOf}, but plain JSON that surely fits is shared. */
+/** As {@link copyOf}, but faster for plain JSON that surely fits. A frozen result cannot change, so it is shared. */
 export function asIfSent(field: 'input' | 'the result', value: unknown): unknown {
-  if (value === undefined || fitting.has(value as object)) return value
+  if (value === undefined || (field !== 'input' && fitting.has(value as object))) return value
   if (maxJsonBytes(value) > maxPayloadBytes) return copyOf(field, value)
-  if (typeof value === 'object' && value !== null && Object.isFrozen(value)) fitting.add(value)
+  if (typeof value !== 'object' || value === null) return value
+  if (field === 'input' || !Object.isFrozen(value)) return snapshot(value, Infinity)
+  fitting.add(value)
   return value
 }
 

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { bytesFromText } from '../../core/base/bytes.ts'
 import { aborted, eventually, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { CronService } from './cron.ts'
 import type { CronRun } from './cron-types.ts'
@@ -96,3 +97,30 @@ test('an instance that omits an option does not switch it off for as long as ano
     await sleep(app.world, 15_000)
     expect(await definition()).toMatchObject({ timeZone: 'UTC', delivery: 'at-least-once', overlap: 'skip' })
   }))
+
+const stated = '{"schedule":"0 3 1 1 *","overlap":"queue"}'
+const definition =
+  '{"schedule":"0 3 1 1 *","timeZone":"UTC","missed":"run-once","missedMax":100,"startWithinMs":60000,"overlap":"queue",' +
+  '"runsMax":10,"delivery":"at-least-once","attemptsMax":5,"ttlMs":30000,"historyMax":50}'
+
+test.each([
+  [
+    'declared/other',
+    `{"program":"other","sinceMs":1,"definitions":[{"name":"nightly","times":"0 3 1 1 *","hash":1,"stated":${stated}}]}`,
+  ],
+  [
+    'schedules/nightly',
+    `{"definition":${definition},"registered":{"id":"other","stated":${stated}},"decidedUntilMs":1,"waiting":[],"running":[],"records":0}`,
+  ],
+])('the stored options of a running instance apply: %s', (key, json) =>
+  simulate(async (app) => {
+    const clock = `{"instance":"other","wallMs":${app.world.clock.wallMs()},"greets":true}`
+    const then = Object.entries({ [key]: json, 'clocks/other': clock }).map(
+      ([name, text]) => ({ op: 'put', key: `/althing/cron/${name}`, value: bytesFromText(text) }) as const,
+    )
+    await app.store.txn({ then })
+    const cron = new CronService(app)
+    await cron.schedule({ ...nightly, run() {} })
+    expect((await cron.list())[0]?.definition.overlap).toBe('queue')
+  }),
+)

@@ -202,7 +202,8 @@ export class Endings implements WorkPort {
   }
 
   async isStored(id: string, start: string): Promise<boolean> {
-    return (await this.#source.find(id))?.owner?.start === start
+    const found = await this.#source.find(id)
+    return found !== undefined && (id === start || found.owner?.start === start)
   }
 
   async erase(id: string, start: string): Promise<void> {

@@ -79,7 +79,7 @@ export interface WorkPort extends Pick<Ending, 'kind' | 'name'> {
   endingOf(notice: Notice): Promise<Ending>
   /** Sends the ending `duplicate`, unless the open work with this id is the owner's. */
   reportDuplicate(id: string, ownership: Ownership): Promise<void>
-  /** Whether the work of this start is open, or could run again. */
+  /** Whether the work of this start is open, or could run again. With the start as its id, ended work counts too. */
   isStored(id: string, start: string): Promise<boolean>
   /** Stops and deletes the work, unless another start has taken its id. */
   erase(id: string, start: string): Promise<void>

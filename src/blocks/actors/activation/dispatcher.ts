@@ -76,15 +76,18 @@ export class Dispatcher {
   }
 
   /** Handles resends, stops and probes, which must not wait for the running method. True if the request needs nothing more. */
-  #bypassesMailbox(actor: Activation | undefined, { receipts }: Partition, request: Request): boolean {
-    const { method, isRepeat } = request
+  #bypassesMailbox(actor: Activation | undefined, partition: Partition, request: Request): boolean {
+    const { id, method, input, isRepeat } = request
     if (isRepeat || method === builtIn.cancel) {
-      const outcome = receipts.get(outcomeName(request))
+      const outcome = partition.receipts.get(outcomeName(request))
       if (outcome !== undefined) this.#silo.writer.answer(actor, recordedAnswer(request, outcome))
       if (outcome !== undefined || this.#silo.attempts.rejoin(actor, request)) return true
     }
     if (method === builtIn.cancel) cancel(this.#silo, actor, request)
-    if (method === builtIn.probe) answerProbe(this.#silo, actor, request)
+    // A probe with the name of a sender asks about its failing tell.
+    if (method === builtIn.probe && typeof input === 'string')
+      request.succeed(this.#silo.deliveries.tells.retryOf(partition, id, input), undefined)
+    else if (method === builtIn.probe) answerProbe(this.#silo, actor, request)
     if (method === builtIn.destroy && actor !== undefined) stopForDestroy(this.#silo, actor, request)
     return method === builtIn.cancel || method === builtIn.probe
   }

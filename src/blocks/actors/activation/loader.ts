@@ -140,7 +140,7 @@ export class Loader {
   }
 
   #parse(kvs: readonly (KeyValue | undefined)[]): Unpacked {
-    const { parts } = this.#silo.kind
+    const { parts, dates } = this.#silo.kind
     const defaults = this.#silo.kind.initialState()
     const texts: string[] = []
     if (kvs.every((kv) => kv === undefined)) return { state: defaults, texts, packed: undefined }
@@ -148,7 +148,7 @@ export class Loader {
     for (const part of parts.keys()) {
       const kv = kvs[texts.length]
       const field = kv && parsed(kv)
-      if (field !== undefined) state[part] = field.value
+      if (field !== undefined) state[part] = field.text.includes('\t') ? dates.own(field.value) : field.value
       texts.push(field?.text ?? '')
     }
     return { state: Object.freeze(state), texts, packed: undefined }

@@ -3,7 +3,7 @@ import { type App, simulate, sleep } from '../../../core/block/test-bed.test-sup
 import { ActorService } from '../actor-service.ts'
 
 /** Four actors fill half of the host, so the next ones are packed. */
-async function crowdedHost(app: App) {
+async function crowdedHost(app: App, ownItem?: object) {
   const seen = new Set<object>()
   const slept = new Map<string, unknown>()
   const actors = new ActorService(app).open('lists', {
@@ -13,7 +13,7 @@ async function crowdedHost(app: App) {
     methods: {
       async add(self, { item, ms = 0 }: { item: unknown; ms?: number }) {
         await sleep(app.world, ms)
-        self.set('items', [...self.state.items, item])
+        self.set('items', [...self.state.items, item ?? ownItem])
         seen.add(self.state.items)
       },
       get: (self) => self.state.items,
@@ -61,9 +61,9 @@ test('an actor that is busy, large, has memory or woke on an empty host keeps it
 
 test('a state that is no longer JSON stays as it is, and the host goes on', async () => {
   await simulate(async (app) => {
-    const { actors } = await crowdedHost(app)
     const inner: unknown[] = []
-    await actors.call('a', 'add', { item: Object.freeze({ inner }) })
+    const { actors } = await crowdedHost(app, Object.freeze({ inner }))
+    await actors.call('a', 'add', { item: null })
     await actors.call('b', 'add', { item: 1 })
     inner.push(inner)
     await sleep(app.world, 500)

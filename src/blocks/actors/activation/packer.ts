@@ -50,7 +50,7 @@ export class Packer {
   }
 
   stateOf({ packed, state }: Activation): AnyState {
-    return packed === undefined ? state : this.#parse(packed).state
+    return packed === undefined ? this.#parts.kind.dates.asStored(state) : this.#parse(packed).state
   }
 
   tick(tick: number): void {
@@ -73,7 +73,9 @@ export class Packer {
     texts.forEach((text, index) => {
       if (text === '') return
       const [field, value] = [this.#fields[index] as string, parseExactJson(text)]
-      state[field] = text.includes('[\t') ? frozenJson(field, value) : deeplyFrozen(value)
+      state[field] = text.includes('\t')
+        ? this.#parts.kind.dates.own(frozenJson(field, value))
+        : deeplyFrozen(value)
     })
     return { state: Object.freeze(state), texts, packed }
   }
@@ -81,7 +83,7 @@ export class Packer {
   #pack(actor: Activation, unpacked?: Unpacked): void {
     if (actor.phase === 'running') this.#busy.add(actor)
     if (actor.phase !== 'idle' || actor.packed !== undefined) return
-    actor.packed = this.#textOf(actor.state, unpacked)
+    actor.packed = this.#textOf(this.stateOf(actor), unpacked)
     if (actor.packed === undefined) return
     actor.packedTick = actor.usedTick
     actor.state = this.#parts.kind.defaults
@@ -98,8 +100,7 @@ export class Packer {
         const value = state[field]
         if (value === defaults[field]) return ''
         const text = before?.state[field] === value ? before?.texts[index] : undefined
-        // A tab may mark a date, which can change although it is frozen.
-        return text === undefined || text.includes('\t') ? exactJson(value, valueDialects.internal) : text
+        return text ?? exactJson(value, valueDialects.internal)
       })
       const packed = texts.join(separator)
       // Counting the bytes also joins the pieces in which V8 has built the text.

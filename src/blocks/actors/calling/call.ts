@@ -87,6 +87,10 @@ export class Call implements Request {
     return !this.isOver
   }
 
+  get keepMs(): number | undefined {
+    return this.#owner.kind.stated.keepKeysFor
+  }
+
   get caller(): string {
     return this.#owner.name
   }
@@ -107,10 +111,11 @@ export class Call implements Request {
   }
 
   /** From a host in this process. */
-  succeed(result: unknown): void {
+  succeed(result: unknown, json: string | undefined): void {
     const convert = this.#owner.kind.copiesValues ? copyOf : asIfSent
     try {
-      this.deliver(convert('the result', result))
+      // A later method may have changed the result while this call waited for the store.
+      this.deliver(json && !Object.isFrozen(result) ? parseExactJson(json) : convert('the result', result))
     } catch (error) {
       this.fail(error)
     }

@@ -6,11 +6,12 @@ import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { callOptions } from '../../../core/contracts/call-options.ts'
 import { AlthingError, type ErrorCode, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
-import { abortedError } from '../../../core/contracts/waiting.ts'
+import { abortedError, pause } from '../../../core/contracts/waiting.ts'
 import type { Clock, Timer } from '../../../core/contracts/world.ts'
 import { unreachableAdvice } from '../../../core/peers/peer-address.ts'
 import { partitionOf } from '../actor-keys.ts'
 import { actorLimits, type ActorParts, builtIn, longCallMark, shownMethod } from '../actor-parts.ts'
+import type { TellRetry } from '../delivery/delivery-queue.ts'
 import { followViews, hasMethod, type LiveHost, type View } from '../directory.ts'
 import { addressOptions } from '../handshake.ts'
 import { homeOf } from '../homes/home-map.ts'
@@ -38,6 +39,8 @@ export interface KeyedOptions extends CallOptions {
 const optionNames = ['key', 'timeoutMs', 'signal']
 const urgentMethods: readonly string[] = [builtIn.cancel, builtIn.destroy, builtIn.probe]
 const retryMs = { min: 10, max: 200 }
+/** A call that waits for a tell asks the host whether that tell is failing. */
+const askAfterMs = { first: 100, later: 1_000 }
 /** Calls that are due within this time of each other time out together. */
 const sweepMsMin = 10
 /** A sweep visits every call, so a large backlog is swept less often. */
@@ -229,6 +232,7 @@ export class Caller {
   #sendAfterTells(call: Call): void {
     const { signal } = (call.heldBack = new AbortController())
     this.follow()
+    detached(() => void this.#failIfTooLate(call, signal))
     detached(() => this.#sent.untilHandled(call.id, signal)).then(
       () => {
         const leftMs = call.deadlineMs - this.clock.monotonicMs()
@@ -238,6 +242,23 @@ export class Caller {
       },
       (error: unknown) => call.refuse(error),
     )
+  }
+
+  /** Fails a call at once if the tell before it will not be retried in time. */
+  async #failIfTooLate(call: Call, signal: AbortSignal): Promise<void> {
+    for (let ms = askAfterMs.first; ; ms = askAfterMs.later) {
+      await pause(this.#parts.world, ms, signal)
+      if (call.heldBack === undefined || call.isOver) return
+      const asking = this.call(call.id, builtIn.probe, this.#sent.sender, { signal }, true)
+      const retry = (await asking.catch(() => undefined)) as TellRetry | undefined
+      if (call.heldBack === undefined || retry === undefined) continue
+      if (this.clock.monotonicMs() + retry.waitMs < call.deadlineMs) continue
+      const retryAfterMs = Math.ceil(retry.waitMs)
+      const message =
+        `the call to '${call.method}' of the actor '${call.id}' (type '${this.type}') did not run: it follows a tell ` +
+        `of this process that is retried in ${retryAfterMs} ms, because ${retry.failure}`
+      return call.fail(refusal('unavailable', message, { retryAfterMs }))
+    }
   }
 
   #skipsMailbox({ method }: Call): boolean {

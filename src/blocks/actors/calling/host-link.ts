@@ -12,6 +12,7 @@ import {
   answers,
   Channel,
   errorOfWire,
+  keepSecondFlag,
   messageJson,
   type ReadWelcome,
   refusalOfWire,
@@ -163,8 +164,8 @@ export class HostLink {
 function requestJson(call: Call, partition: number, token: number, leftMs: number): string {
   const input = messageJson('input', call.input)
   const trace = call.operation?.context
-  const flags =
-    (call.isRepeat ? requestFlags.isRepeat : 0) | (call.key === undefined ? 0 : requestFlags.keepsKey)
+  const keeping = requestFlags.keepsKey + keepSecondFlag * Math.ceil((call.keepMs ?? 0) / 1_000)
+  const flags = (call.isRepeat ? requestFlags.isRepeat : 0) + (call.key === undefined ? 0 : keeping)
   const key = call.key === undefined ? 0 : JSON.stringify(call.key)
   return (
     `[${call.number},${partition},${token},${JSON.stringify(call.id)},${JSON.stringify(call.method)},${key},` +

@@ -1,5 +1,6 @@
 import { detached } from '../../../core/base/async-context.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
+import { errorText } from '../../../core/base/error-text.ts'
 import { AddressedWatch, type Addressee } from '../../../core/block/addressed-watch.ts'
 import { deleteKey } from '../../../core/block/key-operations.ts'
 import { untilBeatMs, forUpkeep } from '../../../core/contracts/beat.ts'
@@ -13,7 +14,7 @@ import type { Silo } from '../hosting/silo.ts'
 import type { Partition } from '../placement/partition.ts'
 import type { HomeLink } from '../storage/home-link.ts'
 import { type PartitionStore, readInGroups } from '../storage/partition-store.ts'
-import { type Delivery, DeliveryQueue, type Letter, type Pass } from './delivery-queue.ts'
+import { type Delivery, DeliveryQueue, type Letter, type Pass, type TellRetry } from './delivery-queue.ts'
 import { withEndingsInTurn } from './direct-endings.ts'
 import type { TimerWindow } from './timer-window.ts'
 import { UpcomingTimers } from './upcoming-timers.ts'
@@ -93,6 +94,10 @@ export class DeliveryLoop {
     queue.forget(id, keys)
     this.#silo.deliveries.crashGuard.forget(keys)
     this.#ring(queue)
+  }
+
+  retryOf({ index }: Partition, id: string, sender: string): TellRetry | undefined {
+    return this.#queues.get(index)?.retryOf(id, sender, this.#silo.nowMs)
   }
 
   /** Call it every second. */
@@ -399,7 +404,8 @@ export class DeliveryLoop {
       letter.maxAttempts,
     )
     const { attempts, delayMs } = verdict
-    queue.attempts.set(letter.kv.key, verdict)
+    const failure = `'${shownMethod(letter.target)}' failed: ${errorText(error).slice(0, 200)}`
+    queue.attempts.set(letter.kv.key, { ...verdict, failure })
     const what = this.#tray === 'outbox' ? "an actor's effect" : 'a message to an actor'
     const target = { [this.#tray === 'outbox' ? 'target' : 'method']: shownMethod(letter.target) }
     this.#silo.logFailure(`could not deliver ${what}`, error, { id: letter.actor, ...target }, verdict)

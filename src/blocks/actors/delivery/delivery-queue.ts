@@ -31,6 +31,12 @@ export interface Delivery {
   readonly failed: (error: unknown) => void
 }
 
+export interface TellRetry {
+  /** Names the method and its error. */
+  readonly failure: string
+  readonly waitMs: number
+}
+
 /** A flow waits until the letter at `key` can be tried again. */
 interface Hold {
   readonly key: string
@@ -70,7 +76,7 @@ export class DeliveryQueue {
   readonly done: string[] = []
   /** In flight for less than a second. Slow letters must not use up the room of other actors. */
   readonly recent = new TransientSet<Letter>()
-  readonly attempts = new Map<string, Failures>()
+  readonly attempts = new Map<string, Failures & { readonly failure: string }>()
   pass: Pass | undefined
   /** Another pass must follow this one. */
   isDirty = false
@@ -165,6 +171,13 @@ export class DeliveryQueue {
     if (holds === undefined || holds.size === 0) return false
     const relevant = flow === '' ? [...holds.values()] : [holds.get(flow), holds.get('')]
     return relevant.some((hold) => hold !== undefined && hold.key <= kv.key)
+  }
+
+  /** Present while a flow waits for the next attempt at a letter that has failed. */
+  retryOf(actor: string, flow: string, nowMs: number): TellRetry | undefined {
+    const { key = '', untilMs = Infinity } = this.#accounts.get(actor)?.holds.get(flow) ?? {}
+    const { failure } = this.attempts.get(key) ?? {}
+    return failure === undefined || untilMs === Infinity ? undefined : { failure, waitMs: untilMs - nowMs }
   }
 
   hold(letter: Letter, untilMs: number): void {

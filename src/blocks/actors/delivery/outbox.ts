@@ -8,7 +8,14 @@ import type { KeyValue } from '../../../core/contracts/store.ts'
 import { parseTraceparent } from '../../../core/contracts/trace-context.ts'
 import { traceOperation } from '../../../core/contracts/tracing.ts'
 import { finalIfRefused } from '../../../core/retries/retry-errors.ts'
-import { type EffectRecord, type MailRecord, orderOf, type OwnerRecord, partitionOf } from '../actor-keys.ts'
+import {
+  type EffectRecord,
+  type MailRecord,
+  orderOf,
+  type OwnerRecord,
+  partitionOf,
+  sortable,
+} from '../actor-keys.ts'
 import { type Layout, readLayout } from '../actor-listing.ts'
 import type { ActorMessageSettings, ActorTopic } from '../effect-types.ts'
 import { kvsOf } from '../homes/locator.ts'
@@ -128,7 +135,10 @@ export class Outbox {
     let mark: string | undefined
     if (type === 'publish')
       mark = await this.#publish(from, kv, kind.target(type, target) as ActorTopic<unknown>, input, settings)
-    else await deliverStart(parts, record, orderOf(kv.key), view)
+    else {
+      const start = orderOf(kv.key)
+      await deliverStart(parts, record, start, { view, isInherited: !start.startsWith(sortable(from.token)) })
+    }
     // The flow's next effect waits for this deletion, which must then not wait for a batch.
     const isDeleted = isLast() && (await writer.deleteWithNext(from, kv.key))
     if (!isDeleted)

@@ -27,12 +27,12 @@ export function hookOf({ name }: Pick<ActorKind, 'name'>): string {
   return `actors/${name}`
 }
 
-/** `start` is the effect's id. It is safe to repeat. */
+/** `start` is the effect's id. It is safe to repeat. A former owner may have delivered an inherited one. */
 export async function deliverStart(
   { store, world, kind }: StartParts,
   record: EffectRecord,
   start: string,
-  view?: View,
+  { view, isInherited }: { readonly view?: View; readonly isInherited?: boolean } = {},
 ): Promise<void> {
   const { input, onEnd, atMs } = record
   const [type, name] = [record.type === 'job' ? 'job' : 'workflow', record.target] as const
@@ -49,8 +49,8 @@ export async function deliverStart(
   const owns = onEnd && kind.keys.owns(type, name)
   if (owns && view?.byKey?.has(owns) !== true)
     await store.txn({ compare: [isAbsent(owns)], then: [putJson(owns, true)] })
-  // A queue replaces a dead job, so a repeated delivery would run it again.
-  if (onEnd !== undefined && type === 'job' && (await port?.isStored(id, start)) === true) return
+  // A queue replaces a dead or old job, so a repeated delivery would run it again.
+  if (type === 'job' && (onEnd ?? isInherited) && (await port?.isStored(id, start)) === true) return
   const time = at !== undefined && { at: new Date(at) }
   const options = { id, ...settings, ...time, ...(port && { [ownedBy]: ownership }) } as never
   const started = await (type === 'job'

@@ -429,3 +429,18 @@ test.for(['not-found', 'unauthenticated'] as const)('a call waits while its home
     expect(await counters.call(inA, 'add', 1)).toBe(2)
   }),
 )
+
+test('destroy discards a tell that is on its way from another home', () =>
+  withHomes(async (app, bed) => {
+    const slowRelay = intercepting(async (request, send) => {
+      if (puts(request, '/heard/')) await sleep(app.world, 500)
+      return await send()
+    })
+    const counters = openCounters(bed.connect(app, slowRelay))
+    await counters.host()
+    await counters.setHomes(['a', 'b'])
+    await counters.call(inA, 'pass', { to: inB, notes: ['late'] })
+    await counters.destroy(inB)
+    await sleep(app.world, 3_000)
+    expect(await counters.call(inB, 'notes')).toEqual([])
+  }))

@@ -10,6 +10,7 @@ import {
   answers,
   Channel,
   errorJson,
+  keepSecondFlag,
   messageJson,
   monitorMark,
   monitorName,
@@ -152,6 +153,7 @@ class RemoteRequest implements Request {
   readonly method: string
   readonly input: unknown
   readonly key: string | undefined
+  readonly keepMs: number
   readonly isRepeat: boolean
   readonly operation: Operation | undefined
   readonly #guest: Guest
@@ -166,6 +168,7 @@ class RemoteRequest implements Request {
     this.id = wire[3]
     this.method = wire[4]
     this.key = wire[5] === 0 ? undefined : wire[5]
+    this.keepMs = 1_000 * Math.floor(wire[6] / keepSecondFlag)
     this.isRepeat = (wire[6] & requestFlags.isRepeat) !== 0
     this.#deadlineMs = nowMs + wire[7]
     this.input = wire[9]

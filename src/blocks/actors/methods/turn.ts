@@ -11,7 +11,7 @@ import { checkedPriority, currentTraceparent } from '../../../core/messages/mess
 import { startTimeOf } from '../../../core/messages/start-time.ts'
 import type { Activation } from '../activation/activation.ts'
 import type { EffectRecord, MailRecord } from '../actor-keys.ts'
-import { type AnyState, frozenJson, kindsOfHandles, withOwnDates } from '../actor-kind.ts'
+import { type AnyState, frozenJson, kindsOfHandles } from '../actor-kind.ts'
 import type { ActorContext } from '../actor-types.ts'
 import type { ActorList, ActorMap, ActorTimers } from '../collection-types.ts'
 import type {
@@ -52,7 +52,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
     this.#hops = hops
     this.#actor = actor
     this.#silo = silo
-    this.#state = actor.state
+    this.#state = actor.state = silo.kind.dates.asStored(actor.state)
   }
 
   /** Static, to keep it out of the methods' reach. Returns the changes, if there are any. */
@@ -130,7 +130,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
   }
 
   set(part: string, value: unknown): void {
-    const { parts, defaults, watched, version } = this.#silo.kind
+    const { parts, defaults, dates, watched, version } = this.#silo.kind
     const start = parts.get(part)
     if (start === undefined)
       throw invalidArgument('part', part, `one of the state's fields: ${[...parts.keys()].join(', ')}`)
@@ -144,7 +144,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
     const state = { ...this.#state }
     // Only a text with a tab can hold a date.
     state[part] =
-      json === undefined ? withOwnDates(defaults[part]) : json.includes('\t') ? withOwnDates(value) : value
+      json === undefined ? dates.own(defaults[part]) : json.includes('\t') ? dates.own(value) : value
     this.#state = Object.freeze(state)
   }
 

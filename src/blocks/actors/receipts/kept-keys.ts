@@ -10,8 +10,8 @@ import { receiptName } from './receipts.ts'
 
 /** Where the result of this call is kept. `undefined` if its receipt is enough. */
 export function keptKeyOf(kind: ActorKind, request: Request): string | undefined {
-  const outlastsReceipt = kind.keepKeysMs > actorLimits.timeoutMsMax || isLongCall(request)
-  if (request.key === undefined || !outlastsReceipt) return undefined
+  if (request.key === undefined) return undefined
+  if (keepMsOf(kind, request) <= actorLimits.timeoutMsMax && !isLongCall(request)) return undefined
   return kind.keys.results + createHash('sha256').update(receiptName(request)).digest('base64url')
 }
 
@@ -30,7 +30,8 @@ export function isLongCall({ key }: Request): boolean {
 }
 
 export function keepMsOf(kind: ActorKind, request: Request): number {
-  return kind.hasTimeout && isLongCall(request) ? kind.maxCallMs + actorLimits.receiptMs : kind.keepKeysMs
+  if (kind.hasTimeout && isLongCall(request)) return kind.maxCallMs + actorLimits.receiptMs
+  return Math.max(kind.keepKeysMs, request.keepMs ?? 0)
 }
 
 const recheckMs = 60_000

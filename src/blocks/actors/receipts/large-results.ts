@@ -7,6 +7,8 @@ import { fitsBeside, type Size, Write } from '../storage/write.ts'
 import { indexKeyOf, keepMsOf, keptKeyOf } from './kept-keys.ts'
 import { erasedResult, receiptName } from './receipts.ts'
 
+/** A reference is about as long. */
+const shortChars = 128
 const start = '!{"parts":'
 
 interface Reference {
@@ -25,7 +27,8 @@ export function partsOfResult(
   request: Request,
   json: string,
 ): { readonly parts: readonly Write[]; readonly reference: string } | undefined {
-  if (16 * json.length < room.receiptBytes) return undefined
+  if (json.length < shortChars || (16 * json.length < room.receiptBytes && 2 * write.bytes < room.bytes))
+    return undefined
   const [result, isKept] = [Buffer.from(json), keptKeyOf(kind, request) !== undefined]
   // A receipt also has the call's name.
   const receiptBytes = result.length + Buffer.byteLength(receiptName(request)) + 8

@@ -154,12 +154,6 @@ export class Write implements Size {
     this.values.set(key, value)
   }
 
-  /** For a record that must not make a call fail that fits without it. */
-  putIfRoom(key: string, value: Uint8Array, room: Size): void {
-    const size = { operations: 1, bytes: key.length + overheadBytes + value.length, receiptBytes: 0 }
-    if (fitsBeside(this, size, room)) this.put(key, value)
-  }
-
   addReceipt(name: string, json: string): void {
     const line = receiptLine(this.actor.partition.index, name, json)
     const bytes = Buffer.byteLength(line)

@@ -97,9 +97,10 @@ export class Writer {
     const commit = writes[0]
     if (receipt !== undefined) receipts.set(receipt, json)
     if (keptKey) {
-      commit.putIfRoom(keptKey, Buffer.from(stored), room)
+      // In a full write this is short, and fits in the margin that the room leaves.
+      commit.put(keptKey, Buffer.from(stored))
       if (isErasable(request.id, receiptName(request), json))
-        commit.putIfRoom(indexKeyOf(kind, request.id, keptKey), new Uint8Array(), room)
+        commit.put(indexKeyOf(kind, request.id, keptKey), new Uint8Array())
       commit.keepMs = keepMsOf(kind, request)
     }
     if (large !== undefined) for (const part of large.parts) this.add(part)

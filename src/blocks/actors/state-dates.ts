@@ -1,0 +1,73 @@
+import { isDate } from '../../core/base/any-realm.ts'
+
+type State = Readonly<Record<string, unknown>>
+
+/**
+ * A frozen `Date` can still be changed. So each state field has dates of its own, and a change that was not passed to
+ * `set` is undone before the next method.
+ */
+export class StateDates {
+  /** The stored time of each date, by the field's value. A type without dates has none, and pays nothing. */
+  #times: WeakMap<object, Map<Date, number>> | undefined
+
+  /** Takes a field's frozen value. Parts that have no date are not copied. */
+  own<T>(value: T, stored?: ReadonlyMap<Date, number>): T {
+    const times = new Map<Date, number>()
+    const copy = withDates(value, (date) => {
+      const own = Object.freeze(new Date(stored?.get(date) ?? date.getTime()))
+      times.set(own, own.getTime())
+      return own
+    })
+    if (times.size > 0) (this.#times ??= new WeakMap()).set(copy as object, times)
+    return copy
+  }
+
+  asStored(state: State): State {
+    if (this.#times === undefined) return state
+    for (const field in state) {
+      const times = this.#times.get(state[field] as object)
+      if (times !== undefined && hasChanged(times))
+        state = Object.freeze({ ...state, [field]: this.own(state[field], times) })
+    }
+    return state
+  }
+}
+
+function hasChanged(times: ReadonlyMap<Date, number>): boolean {
+  for (const [date, ms] of times) if (!Object.is(date.getTime(), ms)) return true
+  return false
+}
+
+function withDates<T>(value: T, replace: (date: Date) => Date): T {
+  if (typeof value !== 'object' || value === null) return value
+  if (isDate(value)) return replace(value) as T
+  const isPlain = isRecord(value)
+  const parts = isPlain
+    ? Object.entries(value)
+    : Symbol.iterator in value
+      ? [...(value as Iterable<unknown>)]
+      : []
+  const copies = parts.map((part) => withDates(part, replace))
+  if (copies.every((copy, index) => Object.is(copy, parts[index]))) return value
+  const entries = copies as [string, unknown][]
+  if (Array.isArray(value)) return Object.freeze(copies) as T
+  if (isPlain) return Object.freeze(Object.fromEntries(entries)) as T
+  const collection = value.constructor.name === 'Map' ? new Map(entries) : new Set(copies)
+  return Object.freeze(Object.defineProperties(collection, frozenMethods)) as T
+}
+
+function refuseChange(): never {
+  throw new TypeError("a Map or Set in an actor's state is frozen; change a copy, and pass it to self.set()")
+}
+
+/** `Object.freeze` does not stop these. */
+export const frozenMethods = Object.fromEntries(
+  ['set', 'add', 'delete', 'clear'].map((name) => [name, { value: refuseChange }]),
+)
+
+/** A plain object, also one of another realm. */
+export function isRecord(value: unknown): value is Record<string, unknown> {
+  if (typeof value !== 'object' || value === null) return false
+  const prototype: unknown = Object.getPrototypeOf(value)
+  return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null
+}
