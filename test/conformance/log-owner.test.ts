@@ -95,7 +95,11 @@ describe.skipIf((postgresUnavailable() ?? redisUnavailable()) !== undefined)('a 
       if (missing !== undefined) skip(missing)
       const server = await started<Awaited<ReturnType<typeof start>>>(start())
       const url = 'url' in server ? server.url : `${scheme}://${server.addresses[0]}`
-      expect(await publish(await ownerOf(url), aliasOf(url))).toBeGreaterThan(0)
+      const original = await ownerOf(url)
+      expect(await publish(original, aliasOf(url))).toBeGreaterThan(0)
+      await using althing = await connect(original, {})
+      const { kvs } = await althing.raw.range({ key: '/althing/topics/orders/log' })
+      expect(Buffer.from(kvs[0]?.value ?? []).toString()).toMatch(/"server":".+","places":\[".+","localhost/)
     },
   )
 
