@@ -1,12 +1,18 @@
 import { isDeepStrictEqual } from 'node:util'
 import {
-  type Agent,
+  Agent,
   type AgentInputItem,
+  type FunctionTool,
   type Handoff,
   type MCPServer,
+  type Model,
+  NoopTrace,
+  Runner,
   type Session,
   type Tool,
   tool,
+  Usage,
+  withTrace,
 } from '@openai/agents'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { nameOf } from '../agents/tool-step.ts'
@@ -19,15 +25,14 @@ type Guardrail = { readonly name: string } & Partial<Record<'execute' | 'run', (
 
 /** The SDK knows agents and tools by their identity, so each has one durable form. */
 const forms = new WeakMap<object, object>()
+const blankTool = tool({
+  name: 'any',
+  description: '',
+  parameters: { type: 'object', properties: {}, required: [], additionalProperties: false },
+  execute() {},
+})
 /** The SDK gives every tool whose `needsApproval` is no function this same one. */
-const fixedPolicy = String(
-  tool({
-    name: 'any',
-    description: '',
-    parameters: { type: 'object', properties: {}, required: [], additionalProperties: false },
-    execute() {},
-  }).needsApproval,
-)
+const fixedPolicy = String(blankTool.needsApproval)
 
 function formOf<Given extends object>(given: Given, make: (given: Given) => object): Given {
   const form = forms.get(given) ?? make(given)
@@ -97,6 +102,8 @@ function durableTool(given: Tool): Tool {
     )
   const named = (toolCallId = ''): string => nameOf({ toolName: given.name, toolCallId })
   const { needsApproval, invoke } = given
+  const check: typeof needsApproval = async (context, json, id) =>
+    await needsApproval.call(given, context, await parsedInput(invoke, json), id)
   // A copy would lose the SDK's hidden fields, such as a namespace.
   return Object.assign(Object.create(null, Object.getOwnPropertyDescriptors(given)) as typeof given, {
     invoke: stepped(
@@ -107,10 +114,24 @@ function durableTool(given: Tool): Tool {
     needsApproval:
       String(needsApproval) === fixedPolicy
         ? needsApproval
-        : stepped((...[, , id]: Parameters<typeof needsApproval>) => `check ${named(id)}`, needsApproval),
+        : stepped((...[, , id]: Parameters<typeof needsApproval>) => `check ${named(id)}`, check),
     inputGuardrails: durableGuardrails(given.inputGuardrails),
     outputGuardrails: durableGuardrails(given.outputGuardrails),
   })
+}
+
+/**
+ * The SDK finds a tool's parser by its `invoke`, so it gives the rule of a durable tool only the model's JSON.
+ * A run that stops at its approval reveals the parsed input, and calls nothing.
+ */
+async function parsedInput<Input>(invoke: FunctionTool['invoke'], json: Input): Promise<Input> {
+  let parsed = json
+  const needsApproval = async (_: unknown, input: unknown) => ((parsed = input as Input), true)
+  const call = { type: 'function_call', name: blankTool.name, callId: 'any', arguments: JSON.stringify(json) }
+  const model = { getResponse: async () => ({ usage: new Usage(), output: [call] }) } as unknown as Model
+  const agent = new Agent({ name: 'parser', model, tools: [{ ...blankTool, invoke, needsApproval }] })
+  await withTrace(new NoopTrace(), () => new Runner({ tracingDisabled: true }).run(agent, ''))
+  return parsed
 }
 
 function durableHandoff(given: Handoff): Handoff {

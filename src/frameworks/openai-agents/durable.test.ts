@@ -53,6 +53,26 @@ test('a run that waits for days reports each span and hook once, and only true a
       expect(answer).toContain('not approved')
   }))
 
+test("needsApproval gets the schema's defaults and conversions, and nothing runs before its answer", () =>
+  scene(async ({ althing }) => {
+    const [asked, paid] = [[] as unknown[], [] as unknown[]]
+    const parameters = z.object({ cents: z.number().default(90_000), to: z.string().toLowerCase() })
+    const needsApproval = async (_: unknown, input: { cents: number }) => (
+      asked.push(input), input.cents > 100
+    )
+    const tools = [
+      tool({ name: 'pay', description: '', parameters, needsApproval, execute: (input) => paid.push(input) }),
+    ]
+    const model = modelOf(() => [functionCall('pay', { to: 'ADA' }, { callId: 'c' })])
+    const turns = althing.workflows.open('turn', async (workflow) => {
+      const { interruptions } = await durable(workflow).run(new Agent({ name: 'a', model, tools }), 'pay')
+      return interruptions.length
+    })
+    spans.length = 0
+    expect([await turns.run(null), asked, paid]).toEqual([1, [{ cents: 90_000, to: 'ada' }], []])
+    expect(spans.filter((span) => /^(trace|agent)/.test(span))).toEqual(['trace', 'agent a'])
+  }))
+
 test("a guardrail's tripwire ends the run", () =>
   scene(async ({ althing }) => {
     const inputGuardrails = [
