@@ -15,7 +15,7 @@ export const queues = {
     /** Durable job queues. */
     queues: {
       needs: () => queueRequirements,
-      create: (parts) => new QueueService(parts),
+      create: (parts) => new QueueService({ ...parts, isOfUser: true }),
     },
   },
   adapters: { queues: () => queueAdapters },

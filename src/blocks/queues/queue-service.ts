@@ -32,6 +32,8 @@ export interface QueueServiceOptions extends ServiceOptions {
    * `'10s'`.
    */
   readonly ttl?: Duration
+  /** @internal The application gets this service. Blocks create their own. */
+  readonly isOfUser?: boolean
 }
 
 /** The parts of the queue service used by layers that run their own workers. */
@@ -48,6 +50,7 @@ export interface QueueWorks {
 export class QueueService extends Service {
   readonly #program: string
   readonly #ttlMs: number
+  readonly #isOfUser: boolean
   readonly #ids: Uuids
   readonly #links: QueueLinks
   readonly #producers: ProducerSettings
@@ -59,6 +62,7 @@ export class QueueService extends Service {
     const { program, ttl } = withDefaults({ program: '', ttl: '10s' }, options)
     this.#program = program
     this.#ttlMs = leaseTtlMs('ttl', ttl)
+    this.#isOfUser = options.isOfUser === true
     this.#ids = new Uuids(options.world)
     this.#links = new QueueLinks(options.store, options.world)
     this.#producers = this.#kept(new ProducerSettings(() => this.keeper, program))
@@ -107,6 +111,10 @@ export class QueueService extends Service {
   /** Returns the queue with this name, with typed payloads and results. Both must be JSON. */
   open<Payload, Result>(name: string, options?: QueueOptions<Payload>): TypedQueue<Payload, Result>
   open<Payload>(name: string, options: QueueOptions<Payload> = {}): Queue<Payload> {
+    return this.#open(name, options, this.#isOfUser)
+  }
+
+  #open<Payload>(name: string, options: QueueOptions<Payload>, isOfUser: boolean): Queue<Payload> {
     this.assertOpen()
     const link = this.#links.to(name)
     const stated = statedSettings(options)
@@ -120,9 +128,16 @@ export class QueueService extends Service {
       closing: this.closing,
       declarer: () => this.#declarerOf(link),
       withdraw: (id) => this.#declarers.get(name)?.withdraw(id),
-      openQueue: (other, given) => this.open(other, given),
+      openQueue: (other, given) => this.#open(other, given, false),
       work: (handler, options) => {
-        const workerParts = { link, keeper: this.keeper, stated, program: this.#program, ttlMs: this.#ttlMs }
+        const workerParts = {
+          link,
+          keeper: this.keeper,
+          stated,
+          program: this.#program,
+          ttlMs: this.#ttlMs,
+          isOfUser,
+        }
         if (options.replace === true) this.#producers.withdraw(link)
         for (const old of options.replace === true ? this.held.keys() : [])
           if (this.#queuesOfWorkers.get(old) === name) void (old as JobWorker).drain()

@@ -16,6 +16,11 @@ const resultBytes = 64 * 2 ** 20
 /** What an engine stores for each job, beside its body and note. */
 const jobOverheadBytes = 300
 
+/** An entry of the queue's metadata: when a BullMQ worker last renewed it, in Unix milliseconds. */
+export const bullWorkerMeta = 'bullmq-worker'
+/** BullMQ's options say how long its completed jobs stay. The default age limit returns this long after its last worker. */
+const bullGraceMs = 86_400_000
+
 /** Starts what a worker does for its queue beside the jobs: the inbox, dependencies, repeats and old results. Returns the part for each look at the queue. */
 export function startUpkeep(
   link: QueueLink,
@@ -34,8 +39,9 @@ export function startUpkeep(
   })
   void new Repeats(link, member, repeats).follow()
   let completed = 0
+  let hasBullWorkers = false
   const sweeping = member.chore(() => dependencies.sweep())
-  const trimming = member.chore(() => trimResults(link, stated(), completed))
+  const trimming = member.chore(() => trimResults(link, stated(), completed, hasBullWorkers))
   const trimmingCancelled = member.chore(async () => {
     // Without its record, a cancelled job would count as completed for those that wait for it.
     await emptyInbox(link)
@@ -50,7 +56,7 @@ export function startUpkeep(
     link.hasDebounced ||= mayRemain
   })
   let trimAtMs = clock.monotonicMs() + spareTrimMs
-  return ({ counts }) => {
+  return ({ counts, meta, nowMs }) => {
     // The senior workers may all be blocked.
     if (!member.isSenior) emptying.request()
     if (!member.isSenior && counts.blocked > 0) resolving.request()
@@ -63,6 +69,7 @@ export function startUpkeep(
     if (member.rank > 0 && clock.monotonicMs() < trimAtMs) return
     trimAtMs = clock.monotonicMs() + spareTrimMs
     completed = counts.completed
+    hasBullWorkers = nowMs - Number(meta[bullWorkerMeta]) < bullGraceMs
     if (completed > 0) trimming.request()
     if (counts.cancelled > 0) trimmingCancelled.request()
   }
@@ -73,8 +80,15 @@ function boundsOf(stated: StatedSettings): { readonly keep: number; readonly age
   return { keep: most, ageMs: Math.ceil(forMs) }
 }
 
-async function trimResults(link: QueueLink, stated: StatedSettings, count: number): Promise<void> {
-  const { keep, ageMs } = boundsOf(stated)
+async function trimResults(
+  link: QueueLink,
+  stated: StatedSettings,
+  count: number,
+  hasBullWorkers: boolean,
+): Promise<void> {
+  const { keep, ageMs: usualMs } = boundsOf(stated)
+  const ageMs = hasBullWorkers && stated.keepFor === undefined ? undefined : usualMs
+  if (ageMs === undefined && count <= keep) return
   if (stated['results.max'] !== undefined) await link.trim('completed', { keep, ageMs })
   else if (count <= keep) await link.trim('completed', { ageMs })
   else await link.trim('completed', { keep: Math.max(keep, await resultsThatFit(link)), ageMs })

@@ -2,6 +2,8 @@ import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import { type App, eventually, failureOf, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
 import { reject } from '../../core/retries/retry-errors.ts'
+import { createDeferred } from '../../core/base/deferred.ts'
+import { Althing } from '../althing.ts'
 import { QueueService } from './queue-service.ts'
 
 const open = (app: App) => new QueueService({ ...app, ttl: '2s' })
@@ -258,3 +260,55 @@ test('repeat refuses the option id', () =>
     const repeating = open(app).open('reports').repeat('nightly', 0, { every: '1d', id: 'x' })
     await expect(repeating).rejects.toMatchObject({ code: 'invalid-argument', details: { field: 'id' } })
   }))
+
+describe("a user's worker on a queue with one of Althing's names", () => {
+  const never = () => expect.unreachable()
+  const blocks: Record<string, (althing: Althing) => Promise<() => unknown>> = {
+    async 'transactions/order'({ workflows }) {
+      await workflows.open('order').start(null, { id: '1' })
+      return () => workflows.open('order', async () => 'done').result('1')
+    },
+    async 'mail/endings/audit'({ queues }) {
+      const [mail, heard] = [queues.open('mail'), createDeferred<string>()]
+      mail.process(() => 'done')
+      await mail.add(0, { onEnd: 'audit' })
+      return () => (mail.onEnd('audit', ({ result }) => heard.resolve(result as string)), heard.promise)
+    },
+    async 'caches/users'({ raw, world, caches }) {
+      const [other, saved] = [new Althing(raw, world), createDeferred<string>()]
+      const options = (save: (key: string, value: string) => unknown) =>
+        ({ ttl: '1h', save, behind: true }) as const
+      await other.queues.open('caches/users').pause()
+      const cache = other.caches.open<string>('users', options(never))
+      await cache.set('ada', 'done')
+      await cache.close()
+      await other.queues.open('caches/users').resume()
+      return () => (
+        caches.open<string>(
+          'users',
+          options((_, value) => saved.resolve(value)),
+        ),
+        saved.promise
+      )
+    },
+  }
+
+  test.each(Object.entries(blocks))('leaves the jobs of %s to their block, and stops', (name, begin) =>
+    simulate(async ({ store, world }) => {
+      const althing = new Althing(store, world)
+      const [finish, taken] = [await begin(althing), [] as unknown[]]
+      await althing.queues.open(name).process(({ data }) => taken.push(data)).closed
+      expect([await finish(), taken]).toEqual(['done', []])
+    }),
+  )
+
+  test("runs the user's own jobs", () =>
+    simulate(async ({ store, world }) => {
+      for (const name of Object.keys(blocks)) {
+        const queue = new Althing(store, world).queues.open(name)
+        queue.process(({ data }) => data)
+        for (const data of ['reports/2027', { key: 'ada', path: '/tmp' }])
+          expect(await (await queue.add(data)).result()).toEqual(data)
+      }
+    }))
+})

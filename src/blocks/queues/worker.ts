@@ -20,6 +20,7 @@ import { ClaimLoop } from './claims/claim-loop.ts'
 import { mayHaveStarted, recordedStart, recorderSuffix } from './claims/last-attempt.ts'
 import { afterCrash, crashVerdict, isSuspect, runAlone } from './crashing-jobs.ts'
 import { isOfWorkflow } from './queue-keys.ts'
+import { sparingOwnJobs } from './own-jobs.ts'
 import { SilentJobs } from './silent-jobs.ts'
 import { ActiveDelivery, type ActiveJob, type Delivery, type WaitOf } from './delivery.ts'
 import { JobWaits } from './job-waits.ts'
@@ -62,6 +63,8 @@ export interface WorkerParts {
   readonly stated: StatedSettings
   readonly program: string
   readonly ttlMs: number
+  /** It must leave the jobs of Althing's blocks alone. */
+  readonly isOfUser?: boolean
 }
 
 export interface WorkerOptions<Payload> {
@@ -150,10 +153,11 @@ export class JobWorker<Payload = unknown> {
       },
       concurrency: options.concurrency,
       prefetch: options.prefetch,
-      work: (claim) =>
+      work: this.#guarded(parts, (claim) =>
         isWatched && isSuspect(claim.job)
           ? runAlone(this.#loop, claim, () => this.#work(claim))
           : this.#work(claim),
+      ),
       recover: (job) => this.#recovery(job),
       addDue: (status, signal) => addDueJobs(link, status, signal),
       handOver: (job, hadWholeCall) => {
@@ -177,6 +181,13 @@ export class JobWorker<Payload = unknown> {
       },
     })
     options.batches?.control((slots) => this.#setSlots(slots))
+  }
+
+  #guarded({ link, isOfUser }: WorkerParts, work: (claim: Claim) => Promise<void>): typeof work {
+    const text = "a worker has stopped, because its queue holds Althing's own jobs"
+    const report = (error: unknown): void =>
+      logUserError(link.world, 'error', text, error, { queue: link.keys.name })
+    return isOfUser === true ? sparingOwnJobs(link.keys.name, { loop: () => this.#loop, report }, work) : work
   }
 
   /** Resolves once the worker has closed. */

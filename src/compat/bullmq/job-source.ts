@@ -1,5 +1,6 @@
 import { createDeferred } from '../../core/base/deferred.ts'
 import type { ClaimReply, QueueStatus, StoredJob } from '../../core/contracts/job-store.ts'
+import { ifError } from '../../core/contracts/errors.ts'
 import { limitsOf } from '../../core/contracts/store.ts'
 import { recordIn } from '../../core/block/key-operations.ts'
 import { mergeStated } from '../../core/block/stated-options.ts'
@@ -10,7 +11,8 @@ import type { Membership } from '../../blocks/queues/claims/membership.ts'
 import { sweepOwners } from '../../blocks/queues/job-duplicates.ts'
 import type { Chore } from '../../blocks/queues/claims/chore.ts'
 import { type StoredStatement, statementsIn } from '../../blocks/queues/stored-statements.ts'
-import { startUpkeep } from '../../blocks/queues/queue-upkeep.ts'
+import { sparingOwnJobs } from '../../blocks/queues/own-jobs.ts'
+import { bullWorkerMeta, startUpkeep } from '../../blocks/queues/queue-upkeep.ts'
 import { Entry } from './storage/entry.ts'
 import { Hold, tokenOf } from './storage/hold.ts'
 import { stall } from './storage/job-moves.ts'
@@ -31,6 +33,7 @@ export interface JobSink {
 }
 
 const sweepMs = 30_000
+const markMs = 3_600_000
 /** A shorter lease would be lost to ordinary delays. */
 const leaseMsMin = 1_000
 
@@ -65,7 +68,11 @@ export class JobSource {
       program: name === undefined ? works.program : works.program + workerNameMark + name,
       concurrency: 0,
       prefetch: 0,
-      work: (claim) => this.#work(claim),
+      work: sparingOwnJobs(
+        data.name,
+        { loop: () => this.loop, report: (error) => sink.onError(error) },
+        (claim) => this.#work(claim),
+      ),
       recover: async (job) => {
         if (!worker.opts.skipStalledCheck && !this.loop.closing.aborted) await this.#stall(job)
         // Nothing is left for the loop to change.
@@ -129,11 +136,20 @@ export class JobSource {
     void converting.follow(data.link.keys.range('repeats'))
     const nativeUpkeep = startUpkeep(data.link, member, () => ({}))
     let dueMs = -Infinity
+    let markedMs = 0
+    const marking = member.chore(async () => {
+      const meta = { [bullWorkerMeta]: String(markedMs) }
+      await data.link
+        .run({ commands: [{ queue: data.link.queue, type: 'configure', meta }] })
+        .catch(ifError('no-space'))
+    })
     this.#onLook = (status) => {
       if (data.world.clock.monotonicMs() < dueMs) return
       dueMs = data.world.clock.monotonicMs() + sweepMs
       sweeping.request()
       converting.request()
+      markedMs = Math.floor(status.nowMs)
+      if (markedMs - Number(status.meta[bullWorkerMeta] ?? -Infinity) >= markMs) marking.request()
       // Completed jobs stay as long as their options say.
       nativeUpkeep({ ...status, counts: { ...status.counts, completed: 0 } })
     }

@@ -1,7 +1,8 @@
 // Situations from BullMQ's public bug reports.
 import { expect, test } from 'vitest'
 import { Althing } from '../../blocks/althing.ts'
-import { type App, eventually, simulate, sleep } from '../../core/block/test-bed.test-support.ts'
+import { QueueService } from '../../blocks/queues/queue-service.ts'
+import { type App, eventually, simulate, sleep, TestBed } from '../../core/block/test-bed.test-support.ts'
 import { DelayedError, FlowProducer, type Job, Queue, Worker } from './index.ts'
 
 function opened({ store, world }: App) {
@@ -47,6 +48,44 @@ test("BullMQ's calls cannot empty the queue of a workflow", () =>
     for (const call of [() => queue.drain(), () => queue.obliterate(), () => queue.remove(id)])
       await expect(call()).rejects.toThrow('keeps its state there')
   }))
+
+test("a Worker leaves a workflow's jobs alone", () =>
+  simulate(async (app) => {
+    const { connection } = opened(app)
+    await connection.workflows.open('order').start(null, { id: '1' })
+    const worker = new Worker('transactions/order', async () => {}, { connection })
+    expect(String(await new Promise((resolve) => worker.on('error', resolve)))).toContain(
+      'keeps its jobs there',
+    )
+    expect(await connection.workflows.open('order', async () => 'done').result('1')).toBe('done')
+    await worker.close()
+  }))
+
+test('a native worker leaves completed jobs to BullMQ, until a day after its last worker', async () => {
+  const bed = new TestBed(1)
+  let isDone = false
+  bed.spawn('app', async (app) => {
+    const { world, connection, queue } = opened(app)
+    const worker = new Worker('q', async () => {}, { connection })
+    await queue.add('n', 0)
+    await eventually(world, async () => expect(await queue.getCompletedCount()).toBe(1))
+    await worker.close()
+    const countAfter = async (ms: number) => {
+      await sleep(world, ms)
+      await using _ = connection.queues.open('q').process(() => {})
+      await sleep(world, 15_000)
+      return await queue.getCompletedCount()
+    }
+    expect(await countAfter(3_700_000)).toBe(1)
+    // The stored form of a mark that is over a day old.
+    const meta = { 'bullmq-worker': String(Math.floor(world.clock.wallMs()) - 86_400_000) }
+    const link = QueueService.worksOf(connection.queues).links.to('q')
+    await link.run({ commands: [{ queue: link.queue, type: 'configure', meta }] })
+    expect(await countAfter(0)).toBe(0)
+    isDone = true
+  })
+  await bed.simulation.runUntil(() => isDone, { limitMs: 7_200_000 })
+})
 
 // bullmq#4163
 test('a worker closes although its jobs keep delaying themselves', () =>

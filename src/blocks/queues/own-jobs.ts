@@ -1,0 +1,42 @@
+// A user's queue may have a name such as `caches/warm`. So a worker is refused only once it meets a job of a block.
+import { invalidArgument } from '../../core/contracts/errors.ts'
+import { type NameOwner, ownerOf } from '../../core/contracts/own-names.ts'
+import { type Claim, unclaimed } from './claims/claim.ts'
+import type { ClaimLoop } from './claims/claim-loop.ts'
+import { dataTextIn } from './job-record.ts'
+
+type Work = (claim: Claim) => Promise<void>
+
+/** Recognizes the data of a block's jobs by their JSON. */
+function ownData({ block }: NameOwner, queue: string): (text: string) => boolean {
+  if (block === 'caches') return (text) => text.startsWith('{"key":') && text.includes('"extraMs":')
+  const run = encodeURIComponent(queue.split('/')[1] ?? '')
+  const starts = ['"', '{"due":"', '{"path":"'].flatMap((start) => [`${start}${run}/`, `${start}${run}%2F`])
+  return (text) =>
+    text.includes('"mark":"/althing/') ||
+    text.startsWith('{"repeats":') ||
+    starts.some((start) => text.startsWith(start))
+}
+
+/** Wraps the work of a user's worker. It gives a block's job back, reports that, and drains. */
+export function sparingOwnJobs(
+  queue: string,
+  worker: { loop(): ClaimLoop; report(error: Error): void },
+  work: Work,
+): Work {
+  const owner = ownerOf('queue', queue)
+  if (owner === undefined) return work
+  const isOwn = ownData(owner, queue)
+  let isStopping = false
+  return async (claim) => {
+    if (!isOwn(dataTextIn(claim.job.body))) return await work(claim)
+    if (!isStopping) {
+      isStopping = true
+      void worker.loop().drain()
+      worker.report(
+        invalidArgument('queue', queue, `another name, since ${owner.owner} keeps its jobs there`),
+      )
+    }
+    await claim.end((job) => ({ change: unclaimed(job) }))
+  }
+}
