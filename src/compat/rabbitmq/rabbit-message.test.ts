@@ -77,3 +77,7 @@ test('a message lives no longer on the other side, and its priority fits into a 
   })
   expect(toRabbit(message, 9_000).properties.expiration).toBe('0')
 })
+
+test.each([new Map([['a', 1]]), Number.NaN])('refuses data that plain JSON would lose: %s', (part) => {
+  expect(() => toRabbit({ id: '1', header: { atMs: 0 }, data: { part } }, 0)).toThrow('data.part')
+})

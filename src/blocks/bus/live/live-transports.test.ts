@@ -121,3 +121,17 @@ describe.each(Object.entries(servers))('a live stream on %s', (_, create) => {
     expect((await once(new WebSocket(`${url}?after=7`), 'close'))[0]).toBe(1008)
   })
 })
+
+test('a browser gets the items of a Map or Set, and the digits of a bigint', async () => {
+  await using althing = await open('memory:')
+  const live = althing.bus.live<object>('totals')
+  await live.produce({}, (output) =>
+    output.write({ by: new Map([['ada', 2]]), tags: new Set(['new']), rows: 5n }),
+  )
+  const events = (await live.response({ headers: {} }).text()).matchAll(/^data: (.*)$/gm)
+  expect([...events].map(([, json = '']) => JSON.parse(json).data)).toContainEqual({
+    by: [['ada', 2]],
+    tags: ['new'],
+    rows: 5,
+  })
+})

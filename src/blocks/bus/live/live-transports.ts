@@ -178,7 +178,7 @@ function startOf({ url = '', headers }: LiveRequest): Start {
 }
 
 function jsonOf(event: LiveEvent<unknown>): string {
-  return valueJson('event', event, 'shared')
+  return valueJson('event', event, 'shared+types')
 }
 
 function sseText(events: Events, encoder: LiveEncoder | undefined): string {
