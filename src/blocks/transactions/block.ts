@@ -1,4 +1,6 @@
+import { eraseStream } from '../bus/live/erase-stream.ts'
 import type { Block } from '../declaration.ts'
+import type { WorkflowServiceOptions } from '../workflows/api/workflow-engine.ts'
 import { transactionRequirements, TransactionService } from './transaction-service.ts'
 
 export const transactions = {
@@ -6,7 +8,13 @@ export const transactions = {
     /** Workflows, commit protocols, idempotency keys, outbox and inbox; needs `durable`. */
     transactions: {
       needs: () => transactionRequirements,
-      create: (parts) => new TransactionService(parts),
+      create: (parts) => {
+        const options: WorkflowServiceOptions = {
+          ...parts,
+          eraseStream: (...call) => eraseStream(parts, ...call),
+        }
+        return new TransactionService(options)
+      },
     },
   },
   permissions: {

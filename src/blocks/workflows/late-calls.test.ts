@@ -10,15 +10,18 @@ async function opened() {
 }
 
 test('a call after a timer, beside a running step, is no nested call, and a replay waits for it', async () => {
-  const [workflows, late] = [await opened(), createDeferred<void>()]
+  const [workflows, begun, late] = [await opened(), createDeferred<void>(), createDeferred<void>()]
   let lateRuns = 0
   const runs = workflows.open('run', async (workflow) => {
     const work = async ({ attempt }: { attempt: number }) => {
+      begun.resolve()
       await late.promise
       if (attempt === 1) throw new Error('try again')
       return 'slow'
     }
     const slow = workflow.step('slow', work, { backoff: { first: 200 } })
+    // Under load, the timer alone could fire before the step has begun.
+    await begun.promise
     await sleep(30)
     return [await workflow.step('late', () => (late.resolve(), ++lateRuns)), await slow]
   })

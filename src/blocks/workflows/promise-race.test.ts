@@ -117,6 +117,25 @@ test.each(Object.entries(cases))('%s, with a crash at each commit', (_, [body, r
   ),
 )
 
+test.each([
+  ['is listed as unread if that changes nothing', false, [{ name: 'paid', reason: 'unread-signal' }]],
+  ['is not listed if the function reads it later', true, undefined],
+])('a signal that a loser takes during another wait %s', (_, isRead, unresolved) =>
+  testWorkflow(async ({ althing, sleep }) => {
+    const flow = althing.workflows.open('flow', async (w) => {
+      let seen: unknown
+      await Promise.race([w.waitFor('paid').then((n) => (seen = n)), w.sleep('limit', '1d')])
+      await w.waitFor('go')
+      await w.step('ship', () => {})
+      return isRead && seen
+    })
+    await flow.start(null, { id: 'a' })
+    await sleep('2d')
+    for (const name of ['paid', 'go']) await flow.signal('a', name, 1)
+    expect([await flow.result('a'), (await flow.status('a')).unresolved]).toEqual([isRead && 1, unresolved])
+  }),
+)
+
 test('a loop that races two signals collects both', () =>
   simulate(async (app) => {
     const service = new TransactionService(app)

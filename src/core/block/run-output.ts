@@ -1,4 +1,4 @@
-import type { Fence } from '../contracts/store.ts'
+import type { CallOptions, Fence } from '../contracts/store.ts'
 
 /** A live stream that belongs to a workflow's run. Pass the result of `bus.live`. */
 export interface RunOutput {
@@ -7,6 +7,9 @@ export interface RunOutput {
   /** Deletes its chunks. */
   erase(): Promise<void>
 }
+
+/** Erases the live stream with this name, if the store has one. */
+export type EraseStream = (name: string, options: CallOptions) => Promise<void>
 
 export interface RunState {
   /** When the workflow was first started. */
@@ -21,6 +24,7 @@ export interface RunState {
 export const followRun = Symbol('althing.followRun')
 
 export interface FollowsRun {
+  readonly name: string
   /** It calls `readRun` after it has read the stream, so that an older state never replaces a newer one. */
   [followRun](readRun: () => Promise<RunState | undefined>, fence?: Fence): Promise<void>
 }

@@ -11,7 +11,7 @@ type Execute = (input: unknown, options: Options) => unknown
 /** Gets the values that a tool yields before its last. */
 type OnYield = (value: unknown) => void
 
-const workflowMark = Symbol.for('althing.ai.inWorkflow')
+export const workflowMark = Symbol.for('althing.ai.inWorkflow')
 const stepMark = Symbol.for('althing.ai.step')
 /** It survives a copy with `...`, as when an application wraps the tool. */
 export const durableMark = Symbol('althing.ai.durable')

@@ -578,3 +578,51 @@ test('a tool whose workflow was refused for good runs once, and the model gets t
       1,
     ])
   }))
+
+test.each([
+  ['streamText', callers.streamText],
+  ['generateText', callers.generateText],
+  [
+    'an agent',
+    async (settings: Settings) =>
+      (await new ToolLoopAgent(settings as never).generate({ prompt: 'hi' })).text,
+  ],
+])('a tool beside durable() parks %s before any call, until it is passed in', (_, ask) =>
+  scene(async ({ althing: { workflows }, sleep }) => {
+    let payments = 0
+    const [model, tools] = [callingModel(call('a', 'pay')), { pay: toolOf(() => ++payments) }]
+    const turn = (isInside: boolean) => async (workflow: WorkflowContext) => {
+      const settings = isInside
+        ? durable(workflow, { model, tools })
+        : { ...durable(workflow, { model }), tools }
+      const answer = await ask({ ...settings, prompt: 'hi', stopWhen, onError() {} })
+      await workflow.sleep('rest', '1d')
+      return answer
+    }
+    const turns = workflows.open('turn', turn(false))
+    await turns.start(null, { id: '1' })
+    await sleep('10s')
+    expect([(await turns.status('1')).parked, payments]).toEqual([expect.stringContaining('tools.pay'), 0])
+    workflows.open('turn', turn(true), { replace: true })
+    await sleep('2m')
+    expect([await turns.result('1'), payments]).toEqual(['[1]', 1])
+  }),
+)
+
+test('a run that has already called its model with a tool beside durable() goes on', () =>
+  scene(async ({ althing: { workflows }, sleep }) => {
+    const [model, tools] = [callingModel(call('a', 'search')), { search: toolOf(() => 7) }]
+    // Its own onStart hides the tools from the check.
+    const turn = (more: object) => async (workflow: WorkflowContext) => {
+      const ask = () =>
+        generateText({ ...durable(workflow, { model }), tools, prompt: 'hi', stopWhen, ...more })
+      await ask()
+      await workflow.sleep('rest', '1d')
+      return (await ask()).text
+    }
+    const turns = workflows.open('turn', turn({ onStart() {} }))
+    await turns.start(null, { id: '1' })
+    await sleep('1h')
+    workflows.open('turn', turn({}), { replace: true })
+    expect(await turns.result('1')).toBe('[7]')
+  }))

@@ -11,6 +11,7 @@ import {
 } from './durable-options.ts'
 import { durableSettings, type SdkSettings, telemetryOf } from './durable-settings.ts'
 import { durableTool } from './durable-tools.ts'
+import { LateTools } from './late-tools.ts'
 import { OnceCallbacks } from './once-callbacks.ts'
 import { ToolApprovals } from './tool-approvals.ts'
 
@@ -47,6 +48,7 @@ export function durable<Settings extends object, Tools extends ToolSet = {}>(
   pass?.verdicts.add(isSdkError)
   if (pass) callCounts.set(pass, (callCounts.get(pass) ?? 0) + 1)
   const callbacks = pass && new OnceCallbacks(pass, `durable ${callCounts.get(pass)} `)
+  const lateTools = pass && callbacks && new LateTools(pass, callbacks)
   const modelStep = modelStepOf(options, given)
   const turn = {
     ...options,
@@ -54,6 +56,7 @@ export function durable<Settings extends object, Tools extends ToolSet = {}>(
     workflow,
     pass,
     callbacks,
+    lateTools,
     telemetry: pass && telemetryOf(pass, given),
   }
   const approvals = new ToolApprovals(turn)
@@ -69,6 +72,6 @@ export function durable<Settings extends object, Tools extends ToolSet = {}>(
       ownPolicies.add(own)
       return own
     },
-    rest: (each) => callbacks?.of(each) ?? {},
+    rest: (each) => lateTools?.watching(callbacks?.of(each) ?? {}) ?? {},
   }) as Settings
 }

@@ -23,6 +23,7 @@ export async function modelStep(
   attempt: ModelAttempt,
 ): Promise<StoredReply> {
   const { workflow, pass, pipe, budget } = turn
+  turn.lateTools?.refuse()
   const report = turn.telemetry?.nextModelCall()
   let failure: { readonly error: unknown } | undefined
   const run = async (step: RunningStep): Promise<StoredReply> => {

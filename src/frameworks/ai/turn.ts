@@ -15,6 +15,7 @@ export interface Turn extends DurableOptions {
   readonly telemetry: RealTelemetry | undefined
   /** Set within `durable`. */
   readonly callbacks?: OnceCallbacks | undefined
+  readonly lateTools?: { refuse(): void } | undefined
   /** Set within `durableStream`, where the application's own stream goes to the page. */
   readonly pipe?: Pipe
 }

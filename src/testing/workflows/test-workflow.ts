@@ -1,6 +1,7 @@
 import { Althing } from '../../blocks/althing.ts'
 import { openLocalStore } from '../../blocks/open-stores.ts'
 import { TransactionService } from '../../blocks/transactions/transaction-service.ts'
+import type { EraseStream } from '../../core/block/run-output.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { errorText } from '../../core/base/error-text.ts'
@@ -92,7 +93,9 @@ async function runOnce(
   const [{ store }, { world }] = [jobs, clock]
   void keepingAlive(real, ended.promise)
   const althing = new Althing(store, world, { accept: ['durable'] })
-  const transactions = new TransactionService({ store, world, accept: ['durable'] }, jobs)
+  const eraseStream: EraseStream = (name, call) => althing.bus.live(name).erase(call)
+  const parts = { store, world, accept: ['durable'], eraseStream } as const
+  const transactions = new TransactionService(parts, jobs)
   Object.defineProperty(althing, 'transactions', { value: transactions })
   const sleep = async (duration: Duration): Promise<void> =>
     await jobs.sleep(durationArgument('duration', duration))

@@ -2,6 +2,7 @@ import { endingWith } from '../../../core/base/ending-with.ts'
 import { anySignal } from '../../../core/base/any-signal.ts'
 import type { Expiry } from '../../../core/block/expiry.ts'
 import { checkedName } from '../../../core/block/names.ts'
+import type { EraseStream } from '../../../core/block/run-output.ts'
 import { loopFailed } from '../../../core/contracts/background-failure.ts'
 import { forUpkeep } from '../../../core/contracts/beat.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
@@ -22,6 +23,11 @@ import type { RunLevel } from '../adapters/leveled/run-level.ts'
 import { upkeepDuty } from '../../../core/serverless/upkeep-duty.ts'
 import { tellingOfWakes } from '../storage/told-wakes.ts'
 import { detached } from '../../../core/base/async-context.ts'
+
+export interface WorkflowServiceOptions extends QueueServiceOptions {
+  /** @internal Live streams belong to another block. */
+  readonly eraseStream?: EraseStream | undefined
+}
 
 /** The life cycle of the service. */
 interface Owner {
@@ -45,7 +51,7 @@ export class WorkflowEngine {
   readonly #sweeps: readonly Swept[]
   readonly #swept = new Set<Swept>()
 
-  constructor(options: QueueServiceOptions, testJobs: KeyedJobs | undefined, owner: Owner) {
+  constructor(options: WorkflowServiceOptions, testJobs: KeyedJobs | undefined, owner: Owner) {
     const { store, world } = options
     this.#owner = owner
     this.queues = new QueuedJobs(options)
@@ -70,6 +76,7 @@ export class WorkflowEngine {
     this.parts = {
       ...driver.parts,
       store,
+      eraseStream: options.eraseStream,
       openQueue: this.queues.openNotices,
       assertOpen: owner.assertOpen,
       isBusy: (queue) => driver.isBusy(queue),

@@ -15,7 +15,6 @@ import type {
   SchemaOutput,
   StandardSchema,
 } from '../../../core/schemas/standard-schema.ts'
-import type { QueueServiceOptions } from '../../queues/queue-service.ts'
 import { inputText } from '../model/json-text.ts'
 import { placeOf, queueOf } from '../model/run-record.ts'
 import { resolveToken, type TokenOutcome } from '../engine/tokens.ts'
@@ -35,7 +34,7 @@ import { withFormerNames } from './former-names.ts'
 import type { StoredSteps } from './stored-steps.ts'
 import { Workflow } from './workflow.ts'
 import type { WorkflowContext } from '../engine/workflow-context.ts'
-import { WorkflowEngine } from './workflow-engine.ts'
+import { WorkflowEngine, type WorkflowServiceOptions } from './workflow-engine.ts'
 import { workflowDefaults, workflowOptionNames, type WorkflowOptions } from '../engine/workflow-options.ts'
 import {
   searchWorkflows,
@@ -54,7 +53,7 @@ export abstract class WorkflowService extends Service {
   /** @internal */
   readonly [engine]: WorkflowEngine
 
-  constructor(requirements: Requirements, options: QueueServiceOptions, jobs?: KeyedJobs) {
+  constructor(requirements: Requirements, options: WorkflowServiceOptions, jobs?: KeyedJobs) {
     // Traces and metrics name this block after the service that extends it.
     super('transactions', requirements, options, [WorkflowService, Workflow])
     this[engine] = new WorkflowEngine(options, jobs, {

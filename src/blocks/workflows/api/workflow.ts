@@ -1,6 +1,7 @@
 import { checkedName, shortText } from '../../../core/block/names.ts'
 import { type Ending, type EndingHook, ownershipIn, workPorts } from '../../../core/block/owned-work.ts'
 import { awaitingPendingStarts, reachingPendingStarts } from '../../../core/block/pending-starts.ts'
+import type { EraseStream, FollowsRun, RunOutput } from '../../../core/block/run-output.ts'
 import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import {
   AlthingError,
@@ -99,6 +100,7 @@ export interface HandleParts extends UpdateParts {
   /** For the hooks of owners, and the starts that actors have committed. Runs are only in `runs`. */
   readonly store: Store
   readonly openQueue: OpenNotices
+  readonly eraseStream: EraseStream | undefined
   assertOpen(): void
   isBusy(queue: string): boolean
   /** False: its id is known. */
@@ -579,8 +581,8 @@ export class Workflow<Input = unknown, Result = unknown> {
   }
 
   /**
-   * Deletes an ended workflow, its earlier runs and its children now, instead of after `keepFor`. Its id can then be started again.
-   * Returns false if there is no such workflow. SQL steps keep their results in your `databases`, so list those.
+   * Deletes an ended workflow, its earlier runs, its children and their `output` now, instead of after `keepFor`.
+   * Its id can then be started again. Returns false if there is no such workflow. SQL steps keep their results in your `databases`, so list those.
    * @throws `conflict` if it, or one of its children, has not ended, and `invalid-argument` if it needs `databases`.
    */
   async erase(
@@ -588,15 +590,16 @@ export class Workflow<Input = unknown, Result = unknown> {
     options: CallOptions & { readonly databases?: readonly SqlDatabase<unknown>[] } = {},
   ): Promise<boolean> {
     options = callOptions(options, ['databases', 'signal', 'timeoutMs'])
-    const { runs, world } = this.#parts
+    const { runs, world, eraseStream } = this.#parts
     const { databases, ...call } = options
     if (databases !== undefined && !Array.isArray(databases))
       throw invalidArgument('databases', typeof databases, 'a list, such as [postgres(pool)]')
     const tables = options.databases?.map((database) => SqlSteps.of(world, database))
     const path = this.#pathOf(id)
     await takeStagedStart(this.#parts, this.#form.queue, path, call)
-    const isErased = await this.#stopping(id, call, () => erase({ runs, world, tables }, path, call))
-    const output = this.#form.output?.(id)
+    const output: (RunOutput & Partial<FollowsRun>) | undefined = this.#form.output?.(id)
+    const erasure = { runs, world, tables, eraseStream, doneStreams: new Set([output?.name]) }
+    const isErased = await this.#stopping(id, call, () => erase(erasure, path, call))
     // Its last step may not have opened the stream yet, and only a stream that exists refuses that write.
     if (isErased) await output?.end()
     await output?.erase()

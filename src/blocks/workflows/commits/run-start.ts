@@ -136,10 +136,10 @@ export function successorOf(world: World, record: RunRecord): RunRecord {
   const { kind, input, atMs, deadlineMs, keepMs, queue, run, parent, shared } = record
   const kept = { kind, input, atMs, deadlineMs, keepMs, queue, run, parent, shared }
   const { turn, tags, lineage, timeoutMs, priority, isKeepUnset, isKeepDefault, inheritedKeepMs } = record
-  const owned = { owner: record.owner, startedBy: record.startedBy, hasOutput: record.hasOutput }
+  const { owner, startedBy, hasOutput, outputName } = record
   return {
     ...kept,
-    ...owned,
+    ...{ owner, startedBy, hasOutput, outputName },
     ...{ turn, tags, lineage, timeoutMs, priority, isKeepUnset, isKeepDefault, inheritedKeepMs },
     isInputUnchecked: record.isInputUnchecked,
     nonce: randomId(world, 16),

@@ -121,6 +121,11 @@ export class FunctionPass {
     return this.#execution.replay.isFirst && this.#execution.journal.job.attempt === 1
   }
 
+  /** An earlier pass got further than this one is now. */
+  get isBehind(): boolean {
+    return this.#execution.replay.isBehind
+  }
+
   /** The limit for a step that must not be retried without end. */
   get attempts(): number {
     return this.#execution.definition.defaults?.attempts ?? patientRetries.attempts

@@ -5,6 +5,8 @@ import type { RunRecord, StepRecord } from '../model/run-record.ts'
 /** Replays a history without starting anything. Equal results mean that the function has taken the same course. */
 export type CourseOf = (record: RunRecord) => Promise<string>
 
+const maxEndTrials = 8
+
 /** Whether the function takes another course if this wait gets the signal: at once, or after its sleeps. */
 export async function isNoticed(
   courseOf: CourseOf,
@@ -26,4 +28,19 @@ export async function isNoticed(
   }
   for (const later of [[], sleeps]) if ((await after([wait, ...later])) !== (await after(later))) return true
   return false
+}
+
+export function hasLateSignal({ lateSignal, state }: StepRecord): boolean {
+  return lateSignal !== undefined && state === 'done'
+}
+
+/** The signals that losers have taken, and without which a function that has ended would have done the same. */
+export async function unnoticedSignals(courseOf: CourseOf, record: RunRecord): Promise<string[]> {
+  const [course, names] = [await courseOf(structuredClone(record)), [] as string[]]
+  for (const wait of record.steps.filter(hasLateSignal).slice(-maxEndTrials)) {
+    const open: StepRecord = { ...wait, state: 'open', order: undefined, result: undefined }
+    const steps = record.steps.with(record.steps.indexOf(wait), open)
+    if ((await courseOf(structuredClone({ ...record, steps }))) === course) names.push(wait.lateSignal ?? '')
+  }
+  return names
 }

@@ -11,7 +11,7 @@ import { replaces } from '../../../core/contracts/known-options.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { Timer, World } from '../../../core/contracts/world.ts'
 import type { NamedSchemas } from '../../../core/schemas/standard-schema.ts'
-import { withOutput } from './run-output.ts'
+import { outputNameOf, withOutput } from './run-output.ts'
 import { releaseIfDue } from './delayed-start.ts'
 import { storeRepeatedStart } from './repeated-start.ts'
 import { isLarge } from '../model/values.ts'
@@ -36,6 +36,7 @@ import {
 } from '../storage/run-jobs.ts'
 import type { RunCommit } from '../storage/run-store.ts'
 import { Journal } from './journal.ts'
+import { listUnstored } from '../commits/late-effects.ts'
 import { LeftRuns } from './left-runs.ts'
 import {
   deadlineOf,
@@ -189,7 +190,7 @@ export class RunDriver {
     const mayBeFresh = record.dueMs === undefined && !isLarge(record.input) && !this.#fresh.has(path)
     if (definition === undefined || !mayBeFresh) return await runs.commit(commit)
     // Only a job is certain to come again for the output, after a crash at the run's end.
-    const holder = definition.hasOutput ? undefined : ownTasks
+    const holder = definition.outputName ? undefined : ownTasks
     if (record.turn === undefined) {
       const own = holder?.start(commit)
       const stored = own?.then((isNew) => isNew ?? runs.commit(commit)) ?? runs.commit(commit)
@@ -359,7 +360,12 @@ export class RunDriver {
     const { journal } = run
     const { record, inbox, job } = journal
     traceWorkflow(job.data)
-    await run.drive(onMisfit)
+    try {
+      await run.drive(onMisfit)
+    } catch (error) {
+      if (journal.isUntouched) await listUnstored(this.parts, journal).catch(() => {})
+      throw error
+    }
     traceSuspension(record)
     // So many signals wake the workflow once. A job that survives only looks at the record.
     for (const id of inbox.arrived.splice(0).map(jobOfSignal))
@@ -382,7 +388,7 @@ function definitionOf(world: World, code: Code, options: DefinitionOptions): Wor
     parkAfter: usualParkAfter,
     schema: options.schema,
     signals: options.signals && new Map(Object.entries(options.signals)),
-    hasOutput: options.output !== undefined,
+    outputName: outputNameOf(options.output),
     refusals: new RefusalLog(world),
     changedFields: new Set(),
   }

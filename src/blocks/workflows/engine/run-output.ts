@@ -32,6 +32,12 @@ export function withOutput(
   }
 }
 
+export function outputNameOf(
+  output: WorkflowForm['output'],
+): ((path: string) => string | undefined) | undefined {
+  return output && ((path) => (output(placeOf(path).id) as Partial<FollowsRun>).name)
+}
+
 /**
  * Ends the stream of an ended run ahead of its task. A fence keeps it from doing so after a resume.
  * Never rejects: the task does the same, also for a stream in another store.

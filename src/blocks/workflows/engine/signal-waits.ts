@@ -137,7 +137,12 @@ export class SignalWaits {
       if (update === undefined) return this.#park(id, waiter.step?.name, checked.refusal)
       journal.inbox.reply(update, { error: storedError(checked.refusal) }, record.keepMs)
       journal.lifecycle.hasNews = true
-    } else waiter?.onSignal({ ...entry, ...checked })
+    } else if (waiter) {
+      const isLoser =
+        waiter.step && !entry.signal?.startsWith(updatePrefix) && waiter.interest?.() !== 'wanted'
+      if (isLoser) journal.lifecycle.noteStep(waiter.step, { lateSignal: entry.signal })
+      waiter.onSignal({ ...entry, ...checked })
+    }
     if (id === record.droppedSignal) journal.lifecycle.note({ droppedSignal: undefined })
     this.#claims.delete(id)
     this.#checks.delete(id)

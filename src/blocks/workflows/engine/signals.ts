@@ -66,15 +66,23 @@ export async function sendSignal(
     if (recipient.hasReceipt) return 'duplicate'
     if (isFirst && head === undefined && (await takeStagedStart(parts, signal.queue, path, options))) continue
     if (record === undefined && head === undefined) throw unknownRun(path)
-    if (head && record?.state !== 'running' && start === undefined && !name.startsWith(updatePrefix)) {
+    // Its sender has been told `accepted`, so it counts as having come just before the rollback.
+    const isOwed = signal.isStaged === true && signal.isRefused !== true && record?.state === 'compensating'
+    if (
+      head &&
+      record?.state !== 'running' &&
+      !isOwed &&
+      start === undefined &&
+      !name.startsWith(updatePrefix)
+    ) {
       const isNoted = awaitsRepair(head.record) && head.record.atMs === (signal.startMs ?? head.record.atMs)
       const late = isNoted && { id: sentId ?? jobs.newId(), signal: name, value, isInput, checkedBy }
       if (late && !(await noteLateSignal(runs, head, late, options))) continue
     }
     if (record === undefined || signal.isRefused) return 'ended'
     if (record.atMs !== (signal.startMs ?? record.atMs)) return 'ended'
-    if (record.state !== 'running' && start === undefined) return 'ended'
-    if (record.state !== 'running') throw rollingBack(path)
+    if (record.state !== 'running' && !isOwed)
+      return start === undefined ? 'ended' : Promise.reject(rollingBack(path))
     const commit =
       head?.record === record
         ? await toOpenRun(parts, head, recipient, signal, options)

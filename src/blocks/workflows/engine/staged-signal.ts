@@ -4,6 +4,8 @@ import { isAlthingError } from '../../../core/contracts/errors.ts'
 import type { SqlTransaction } from '../../../core/contracts/sql-jobs.ts'
 import type { WriteOptions } from '../../../core/contracts/store.ts'
 import { priorityMax } from '../../../core/messages/message.ts'
+import { amendEnded } from '../commits/late-effects.ts'
+import { withUnreadSignal } from '../model/unresolved.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { sendSignal, sentIdOf, type SignalOutcome } from './signals.ts'
 import { receiptOf } from './staged-start.ts'
@@ -52,7 +54,14 @@ export async function deliverStagedSignal(parts: RunParts, staged: StagedSignal)
   )
   if (isRefused) return
   const text = 'a workflow ended before a signal from a SQL transaction reached it; dropping the signal'
-  if (outcome === 'ended') parts.world.logger.log('warn', text, { ...placeOf(path), signal: signal.name })
+  if (outcome === 'ended') {
+    await amendEnded(parts, path, (record) =>
+      record.atMs === (startMs ?? record.atMs)
+        ? { unresolved: withUnreadSignal(record, signal.name), hasUnresolved: true }
+        : undefined,
+    )
+    parts.world.logger.log('warn', text, { ...placeOf(path), signal: signal.name })
+  }
   await Promise.all(jobsOf(staged).map(({ id }) => parts.jobs.remove(signal.queue, id)))
 }
 

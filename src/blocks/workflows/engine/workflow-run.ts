@@ -8,6 +8,8 @@ import { isBug, isMistake, type ThrowSite } from '../model/bugs.ts'
 import type { Calls } from './calls.ts'
 import { Journal } from './journal.ts'
 import { Execution } from './execution.ts'
+import { hasLateSignal, unnoticedSignals } from './loser-trial.ts'
+import { withUnreadSignal } from '../model/unresolved.ts'
 import { awaitWorkflowFunction } from './probed-wait.ts'
 import { RunContext } from './run-context.ts'
 import { payloadBytesMax, updateIdIn, valueIn } from '../model/values.ts'
@@ -24,7 +26,8 @@ import { isStepFailure } from './unawaited-failures.ts'
 import { restingTurn, type UncountedState } from './turns.ts'
 
 export interface WorkflowDefinition {
-  readonly hasOutput?: boolean
+  /** Returns the name of a run's live stream. */
+  readonly outputName?: ((path: string) => string | undefined) | undefined
   readonly takesTurns?: boolean
   /** `perKey.exclude`. */
   readonly uncounted?: readonly UncountedState[] | undefined
@@ -72,7 +75,6 @@ export class WorkflowRun {
     this.journal = journal
     journal.reportsParked = definition.reportParked === true
     lifecycle.replay(definition.defaults?.keepMs)
-    if (definition.hasOutput === true) lifecycle.note({ hasOutput: true })
     this.#execution = new Execution(journal, definition, (record) => this.#courseOf(record))
     this.#context = new RunContext(this.#execution)
   }
@@ -99,6 +101,8 @@ export class WorkflowRun {
   async drive(onMisfit?: () => Promise<void>): Promise<void> {
     const [execution, context] = [this.#execution, this.#context]
     const { journal, record, scheduler } = execution
+    const { outputName } = this.definition
+    if (outputName) journal.lifecycle.note({ hasOutput: true, outputName: outputName(journal.path) })
     if (this.#parkIfCrashing()) return await journal.rest(execution.deadlineMs)
     const endTask = scheduler.begin(journal.job.signal)
     try {
@@ -109,6 +113,7 @@ export class WorkflowRun {
       this.#logMisfit = undefined
       if (this.#tasks === 1) this.#logStateChange()
       if (execution.pass.watchers.size > 0) await execution.pass.rest()
+      if (this.#isOver && record.steps.some(hasLateSignal)) await this.#listUnnoticed()
       if (execution.hasYielded && record.parked === undefined) return await journal.rest(0)
       if (this.#result !== undefined && execution.goesOn())
         return await journal.end('completed', this.#result)
@@ -210,6 +215,13 @@ export class WorkflowRun {
     const { error, shared, bug } = record
     const calls = trial.#execution.replay.reached
     return JSON.stringify([calls, trial.#result, trial.#context.nextInput, error, shared, bug?.text])
+  }
+
+  async #listUnnoticed(): Promise<void> {
+    const { record, lifecycle } = this.journal
+    if (record.bug !== undefined || this.#execution.hasYielded) return
+    for (const name of await unnoticedSignals((each) => this.#courseOf(each), record))
+      lifecycle.note({ unresolved: withUnreadSignal(record, name) })
   }
 
   /** The name of a step that a rollback has yet to undo, and for which the code has no compensation. */

@@ -48,6 +48,7 @@ type Notes =
   | 'isInputRaw'
   | 'droppedSignal'
   | 'hasOutput'
+  | 'outputName'
   | 'isSharedByStep'
   | 'patches'
   | 'locks'
@@ -69,6 +70,7 @@ type StepNotes =
   | 'isAbandoned'
   | 'isBranch'
   | 'isUnused'
+  | 'lateSignal'
 
 interface Policy extends RetryPolicy {
   readonly parkAfter: number

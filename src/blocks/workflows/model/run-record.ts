@@ -26,7 +26,8 @@ export interface UnresolvedEffect {
    * - `unfinished`: it may still have been running when it was compensated, or when the workflow completed. Or its
    *   outcome is unknown, and its compensation got a 404.
    * - `terminated`: the workflow was terminated, which compensates nothing.
-   * - `unread-signal`: a signal with this name was accepted, but the workflow ended without reading it.
+   * - `unread-signal`: a signal with this name was accepted, but the workflow ended without reading it. Or only
+   *   a loser of `Promise.race` got it, which changed nothing.
    */
   readonly reason: (typeof unresolvedReasons)[number]
 }
@@ -150,6 +151,8 @@ export interface StepRecord extends Attempts {
   isLost?: boolean
   /** True if the step did not win its `race`, but has succeeded or is to be compensated. */
   isUnused?: boolean
+  /** For a wait that got a signal after it had lost a `Promise.race`: the name of that signal. */
+  lateSignal?: string | undefined
   /** For a step that is not done: whether an attempt may have taken effect. */
   isUncertain?: boolean
   /**
@@ -374,6 +377,8 @@ export interface RunRecord extends Ownership {
   locks?: readonly string[]
   /** True if its definition has an `output`. */
   hasOutput?: true | undefined
+  /** The name of that stream, once a worker has begun the run. */
+  outputName?: string | undefined
   /** The queue whose jobs run this workflow. */
   queue: string
   /** The id of the delayed job that will resume the workflow. */

@@ -1,6 +1,7 @@
 import { invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
+import type { EraseStream } from '../../../core/block/run-output.ts'
 import { withinTime } from '../../../core/block/within-time.ts'
 import { hasEnded, placeOf, runNumberOf, type RunRecord, stepKeyOf } from '../model/run-record.ts'
 import { erasePeriod, keptPeriods, readPeriod } from '../commits/periods.ts'
@@ -13,6 +14,9 @@ interface Erasure {
   readonly world: World
   /** One for each of the caller's `databases`. */
   readonly tables: readonly SqlSteps<unknown>[] | undefined
+  readonly eraseStream: EraseStream | undefined
+  /** The names of the streams that are erased already, or that the caller erases. */
+  readonly doneStreams: Set<string | undefined>
 }
 
 const sqlTimeoutMs = 30_000
@@ -69,6 +73,10 @@ async function eraseBelongings(erasure: Erasure, record: RunRecord, options: Cal
     const id = kind === 'wait' ? updateIdIn(result) : undefined
     if (id !== undefined) await erasure.runs.commit({ changes: [{ do: 'erase-reply', id }] }, options)
   }
+  const { outputName } = record
+  if (outputName === undefined || erasure.doneStreams.has(outputName)) return
+  await erasure.eraseStream?.(outputName, options)
+  erasure.doneStreams.add(outputName)
 }
 
 /** Only the saga's record leads to these rows, so it must outlive them. */

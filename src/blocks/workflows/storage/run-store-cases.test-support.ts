@@ -251,6 +251,25 @@ const records: Record<string, Case> = {
     expect((await f.read()).record.steps.map(({ result }) => result === large)).toEqual([true, false])
     expect(await f.holds({ is: 'still-open', run: head })).toBe(false)
   },
+  async 'an amended run keeps its result and its time, and is found by its effects'(f) {
+    const run = await f.start()
+    await f.save(run, stepAt(0, { result: large }))
+    await f.end(run, { state: 'completed', result: large })
+    const fields = { unresolved: [{ name: 'go', reason: 'unread-signal' }], hasUnresolved: true } as const
+    expect(await f.commit({ do: 'amend', run: await f.read(), fields })).toBe(true)
+    const { record } = await f.read()
+    expect(record).toMatchObject({ state: 'completed', ...fields })
+    expect([record.result === large, record.steps[0]?.result === large]).toEqual([true, true])
+    const query = {
+      state: 'unresolved',
+      started: { fromMs: 0, toMs: Infinity },
+      matches: () => true,
+      limit: 9,
+    } as const
+    expect((await f.runs.search.page(query, {})).runs).toMatchObject([{ path }])
+    await f.runs.sweep(f.nowMs + keepMs + 2, never)
+    expect(await f.runs.head(path)).toBeUndefined()
+  },
   async 'an ended run stays for its time, or until it is erased'(f) {
     const untilMs = f.nowMs + keepMs
     for (const at of [path, 'order/2']) await f.end(await f.start({}, at))

@@ -126,6 +126,8 @@ export type RunChange =
   | { readonly do: 'continue'; readonly run: StoredRun; readonly record: RunRecord }
   /** A run with these steps takes the place of an open or ended one, and its cancellation is dropped. */
   | { readonly do: 'replace'; readonly run: StoredRun; readonly record: RunRecord }
+  /** Changes an ended run. It expires when it would have. */
+  | { readonly do: 'amend'; readonly run: StoredRun; readonly fields: EndedFields }
   /** Deletes an ended run with its steps and notes. */
   | { readonly do: 'erase'; readonly run: StoredRun }
   /** Asks for a rollback. The run itself stays as it is. */
@@ -139,6 +141,8 @@ export type RunChange =
   | { readonly do: 'receipt'; readonly id: string; readonly untilMs: number; readonly value?: object }
   | { readonly do: 'reply'; readonly id: string; readonly reply: UpdateReply; readonly untilMs: number }
   | { readonly do: 'erase-reply'; readonly id: string }
+
+export type EndedFields = Pick<RunRecord, 'unresolved' | 'hasUnresolved' | 'outputName'>
 
 /** Stores the record and its changed steps. */
 export interface SaveRun {

@@ -213,6 +213,11 @@ export class KeyCommit {
     if (staged !== undefined) this.#include(staged)
     if (change.do === 'save') return this.#save(change)
     if (change.do === 'end') return this.#end(change)
+    if (change.do === 'amend') {
+      const run = change.run as PagedRun
+      then.push(putJson(run.kv.key, { ...recordIn<StoredRecord>(run.kv), ...change.fields }))
+      return this.#reindex(run, { ...run.record, ...change.fields })
+    }
     if (change.do === 'take')
       return void this.#minor.push(...deleteSignal(change.path, change.id, change.signal))
     if (change.do === 'continue') {

@@ -231,6 +231,11 @@ export class TableCommit {
       case 'replace':
         this.#then.push(...ownerMark(change.run.path, change.record))
         return void this.#put(change.run.path, change.record)
+      case 'amend': {
+        const record = { ...change.run.record, ...change.fields }
+        const untilMs = storable((record.endMs ?? record.atMs) + record.keepMs)
+        return void this.#write(change.run, record, event.save, untilMs)
+      }
       case 'erase':
         return this.#change(change.run.path, anyChange, { do: 'erase' })
       case 'cancel':

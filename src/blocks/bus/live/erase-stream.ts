@@ -1,0 +1,12 @@
+import type { CallOptions } from '../../../core/contracts/store.ts'
+import { createLiveParts, type LiveParts } from './live-parts.ts'
+import { LiveStream } from './live-stream.ts'
+
+/** For a workflow, which knows only the name of its stream. */
+export function eraseStream(
+  { store, world }: Pick<LiveParts, 'store' | 'world'>,
+  name: string,
+  options: CallOptions,
+): Promise<void> {
+  return new LiveStream(createLiveParts(store, world, new AbortController().signal), name, {}).erase(options)
+}

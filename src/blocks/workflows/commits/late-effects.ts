@@ -1,0 +1,33 @@
+// Effects that become known only after their run has ended. They join its unresolved ones, and expire with it.
+import { hasEnded, type RunRecord, stepNonceOf } from '../model/run-record.ts'
+import { alarmingOf, warnOfUnresolved } from '../model/unresolved.ts'
+import type { EndedFields, RunHead } from '../storage/run-store.ts'
+import type { RunParts } from './run-parts.ts'
+
+/** False: the run is open, or `fieldsOf` has nothing to add. */
+export async function amendEnded(
+  { runs }: RunParts,
+  path: string,
+  fieldsOf: (record: RunRecord) => EndedFields | undefined,
+): Promise<boolean> {
+  for (;;) {
+    const run = await runs.read(path)
+    const fields = run && hasEnded(run.record) ? fieldsOf(run.record) : undefined
+    if (run === undefined || fields === undefined) return false
+    if (await runs.commit({ expect: [{ is: 'unchanged', run }], changes: [{ do: 'amend', run, fields }] }))
+      return true
+  }
+}
+
+/** A run's first steps begin before they are stored. If it was terminated in between, only their worker knows of them. */
+export async function listUnstored(parts: RunParts, { path, record: own }: RunHead): Promise<void> {
+  const unresolved = alarmingOf(own, 'terminated')
+  if (unresolved.length === 0) return
+  const fields = { unresolved, hasUnresolved: true, outputName: own.outputName }
+  const lacksThem = (stored: RunRecord): boolean =>
+    stored.state === 'terminated' && stored.steps.length === 0 && stepNonceOf(stored) === stepNonceOf(own)
+  const isListed = await amendEnded(parts, path, (stored) =>
+    lacksThem(stored) && stored.unresolved === undefined ? fields : undefined,
+  )
+  if (isListed) warnOfUnresolved(parts.world, path, unresolved)
+}
