@@ -160,6 +160,7 @@ describe('an option that is `undefined` counts as not given, by', () => {
     await simulated(async (world, store) => {
       await using compute = new ComputeService({ store, world, ...none('ComputeOptions') })
       await compute.configure(none('SchedulerOptions'))
+      expect(await compute.deadLetters(none('DeadTaskOptions'))).toEqual([])
       expect((await compute.status(none('ViewOptions'))).tasks).toEqual([])
       await compute.work({ ...none('ComputeWorkerOptions'), tasks: { one: () => 1, job: { map: () => {} } } })
       for (const type of ['SubmitOptions', 'TaskOptions', 'ResourceOptions'])
