@@ -36,8 +36,8 @@ describe.skipIf(redisUnavailable() !== undefined)('a Redis with default settings
     expect(await limit.take('ada')).toMatchObject({ waitMs: 0 })
   })
 
-  test.for([[], accept])('takes a key through the console only with accept: %j', async (accepted) => {
-    await using althing = await open(server.url, { accept: accepted })
+  test.for([false, true])('takes a key through the console only with accept: %s', async (accepts) => {
+    await using althing = await open(server.url, { accept: accepts ? accept : [] })
     await using served = await serveConsole({ althing, listen: '127.0.0.1:0', alerts: false })
     const send = async (method: string, path: string, body: object) => {
       const headers = { 'content-type': 'application/json' }
@@ -48,7 +48,7 @@ describe.skipIf(redisUnavailable() !== undefined)('a Redis with default settings
       })
       return ((await answer.json()) as { error?: { code: string } }).error?.code
     }
-    const refusal = accepted.length === 0 ? 'missing-guarantee' : undefined
+    const refusal = accepts ? undefined : 'missing-guarantee'
     expect([
       await send('PUT', 'kv/b', {}),
       await send('POST', 'txn', { else: [{ op: 'put', key: 'b', value: '1' }] }),
