@@ -1,7 +1,6 @@
 import { withTimeout } from '../../core/block/call-limit.ts'
 import { checkOptionNames } from '../../core/contracts/call-options.ts'
 import { Backoff } from '../../core/base/backoff.ts'
-import { KeyOrder } from '../../core/base/key-order.ts'
 import { AlthingError, invalidArgument, refusal, isAlthingError } from '../../core/contracts/errors.ts'
 import type { WriteOptions } from '../../core/contracts/store.ts'
 import { abortedError, pause, settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
@@ -27,6 +26,7 @@ import type { ChangeFeed } from './change-feed.ts'
 import { Flights } from './flights.ts'
 import { HotKeys } from './hot-keys.ts'
 import { keyOfArguments } from './key-of-arguments.ts'
+import { KeyOrder, type WriteKind } from './key-order.ts'
 import { LocalEntries, type LocalEntry } from './local-entries.ts'
 import type { KeyClaim, NewEntry, SharedLevel } from './shared-entries.ts'
 import { StoreWait } from './store-wait.ts'
@@ -46,6 +46,9 @@ export interface TwoLevelCacheParts<Value> {
   leave(cache: object): void
   saltFor(call: object): string
 }
+
+/** A change in its turn. One that a newer write has replaced only works out its result. */
+type Change<Result> = (call: WriteOptions, isReplaced?: boolean, findsEntry?: boolean) => Promise<Result>
 
 const getOptionNames = ['signal', 'timeout']
 const deleteOptionNames = ['fence', 'signal', 'timeout']
@@ -139,15 +142,16 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     const entry = newEntry(world, this.#settings, value, keptAs({}, options))
     const asRead = (): Value => asStored(value, valueDialects.internal)
     let parsed: Value | undefined
-    const put = async (call: WriteOptions): Promise<true> => {
+    const put: Change<true> = async (call, isReplaced) => {
       parsed = parse && (await parse(asRead()))
-      await this.#put(key, entry, call)
+      if (isReplaced) storedJson('value', value, valueDialects.store)
+      else await this.#put(key, entry, call)
       return true
     }
     if (save !== undefined) return await this.#saving(key, options, put)
     const startedMs = world.clock.monotonicMs()
     const number = this.#changes + 1
-    if (await this.#invalidating({ key }, options, put, true)) return true
+    if (await this.#invalidating({ key }, options, put, 'set')) return true
     storedJson('value', value, valueDialects.store)
     // A change that began meanwhile may concern this key.
     if (entry.ttlMs >= 1 && number === this.#changes)
@@ -198,7 +202,11 @@ export class TwoLevelCache<Value> implements Cache<Value> {
   async delete(key: string, options: WriteOptions = {}): Promise<boolean> {
     checkOptionNames(options, deleteOptionNames)
     this.#assertOpen()
-    return (await this.#invalidating({ key }, options, (call) => this.#delete(key, call))) ?? false
+    const change: Change<boolean> = async (call, isReplaced, findsEntry) => {
+      const hasDeleted = !isReplaced && (await this.#delete(key, call))
+      return findsEntry ?? hasDeleted
+    }
+    return (await this.#invalidating({ key }, options, change, 'delete')) ?? false
   }
 
   async #delete(key: string, call: WriteOptions): Promise<boolean> {
@@ -226,27 +234,32 @@ export class TwoLevelCache<Value> implements Cache<Value> {
 
   /**
    * Resolves with `undefined` if the store is away and the invalidation is left for later. A fence needs the store.
-   * `hasValue`: only a deletion can be sent later, so the change waits out a stall.
+   * Only a deletion can be sent later, so a `set` waits out a stall.
    */
   async #invalidating<Result>(
     what: Invalidation,
     options: WriteOptions,
-    change: (call: WriteOptions) => Promise<Result>,
-    hasValue = false,
+    change: Change<Result>,
+    kind?: WriteKind,
   ): Promise<Result | undefined> {
     this.#changes++
     const { isStoreOptional, save } = this.#settings
     // A write-through `save` may itself invalidate. Its claim orders it with deletions.
-    const turn = isStoreOptional && save ? undefined : this.#order.enter('key' in what ? what.key : undefined)
+    const turn =
+      isStoreOptional && save
+        ? undefined
+        : this.#order.enter('key' in what ? what.key : undefined, options.fence ? undefined : kind)
     const inTurn = async (call: WriteOptions): Promise<Result> => {
-      if (turn?.before !== undefined) await untilAborted(turn.before, call.signal)
-      return await change(call)
+      const isReplaced = turn?.before !== undefined && (await untilAborted(turn.before, call.signal))
+      const result = await change(call, isReplaced, turn?.findsEntry)
+      turn?.end(true)
+      return result
     }
     const briefly = (call: WriteOptions) => this.#wait.forChange(call.signal, (signal) => inTurn({ signal }))
     const needsStore = !isStoreOptional || options.fence !== undefined
     try {
       if (needsStore) return await this.#within(options, inTurn)
-      return await this.#unsent.settling(what, () => this.#within(options, hasValue ? inTurn : briefly))
+      return await this.#unsent.settling(what, () => this.#within(options, kind === 'set' ? inTurn : briefly))
     } catch (error) {
       if (needsStore) throw error
       const isInDoubt = isAlthingError(error) && error.outcome === 'unknown'

@@ -1,6 +1,6 @@
 import { detached } from '../../core/base/async-context.ts'
 import { Backoff } from '../../core/base/backoff.ts'
-import type { KeyOrder } from '../../core/base/key-order.ts'
+import type { KeyOrder } from './key-order.ts'
 import { keySegment } from '../../core/block/names.ts'
 import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { pause, settledWithin } from '../../core/contracts/waiting.ts'
