@@ -68,3 +68,27 @@ test('two requests that lock each other across types and processes are noticed',
     const errors = await Promise.all([counters.call('a', 'run'), others.call('b', 'ask')].map(failureOf))
     expect(String(errors)).toContain('counters/a.get -> others/b.ping')
   }))
+
+test.each([
+  ['a handle', 'counters'],
+  ['self', 'self'],
+])('a told method calls back while its teller calls it, with the tell of %s', (_, teller) =>
+  simulate(async (app) => {
+    const failures: unknown[] = []
+    const counters = openCounters(app, {
+      timeout: '10m',
+      async run(self) {
+        if (self.id === 'b')
+          return await counters.call('a', 'add', 1).catch((error: unknown) => failures.push(error))
+        if (teller === 'self') self.tell('b', 'run', undefined)
+        else await counters.tell('b', 'run')
+        return await counters.call('b', 'add', 1)
+      },
+    })
+    await counters.host()
+    expect(await counters.call('a', 'run')).toBe(1)
+    await sleep(app.world, 1_000)
+    const cycle = ['counters/b.add', 'counters/a.add']
+    expect(failures).toMatchObject(teller === 'self' ? [] : [{ code: 'timeout', details: { cycle } }])
+  }),
+)

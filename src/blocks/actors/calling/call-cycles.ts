@@ -24,6 +24,8 @@ interface Probe {
   /** The call that it follows. */
   readonly serial: string
   readonly path: readonly string[]
+  /** The call is still with its caller, behind a tell that this actor has yet to handle. */
+  readonly isHeldBack?: boolean
 }
 
 /** A call may be racing a timer of the user's, which would end the cycle. So it counts only after this time. */
@@ -68,13 +70,14 @@ export class CallGraph {
 
 /** Answers true for a cycle, since a call to a straggler waits at its caller, and must fail there. */
 export function answerProbe({ dispatcher }: Silo, actor: Activation | undefined, request: Request): void {
-  const { origin, serial, path } = (request.input ?? {}) as Probe
+  const { origin, serial, path, isHeldBack = false } = (request.input ?? {}) as Probe
   const isFollowed = (each: Request | undefined): boolean => each?.serial() === serial
   const serving = actor?.attempts.find((each) => isFollowed(each.request))
   const attempt = serving ?? actor?.attempt
   if (actor === undefined || attempt?.waits === undefined || !Array.isArray(path))
     return request.succeed(undefined, undefined)
-  const isBlocked = serving === undefined && (actor.isStraggler || actor.mailbox?.some(isFollowed) === true)
+  const isBlocked =
+    serving === undefined && (isHeldBack || actor.isStraggler || actor.mailbox?.some(isFollowed) === true)
   const isCycle = isBlocked && attempt.waits.name === origin && attempt.stop === undefined
   if (isCycle) for (const call of dispatcher.mailboxes.take(actor, isFollowed)) call.refuse(callCycle(path))
   else if (isBlocked || serving !== undefined) sendProbes(attempt, origin, path)
@@ -95,7 +98,7 @@ function sendProbes({ waits, stop }: Attempt, origin: string, before: readonly s
     if (call.isOver) waits.calls.delete(call)
     if (call.isOver || caller.view === undefined) continue
     const path = [...before, `${caller.type}/${call.id}.${call.method}`]
-    const probe: Probe = { origin, serial: call.serial(), path }
+    const probe: Probe = { origin, serial: call.serial(), path, isHeldBack: call.heldBack !== undefined }
     caller.call(call.id, builtIn.probe, probe, { timeoutMs: graceMs }, true).then(
       (isCycle) => isCycle === true && !call.isOut && call.refuse(callCycle(path)),
       // The next round sends another.

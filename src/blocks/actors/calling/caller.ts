@@ -345,7 +345,7 @@ export class Caller {
     if (!call.isOut && this.view.homes !== undefined)
       return `its home '${homeOf(this.view.homes, partition)}' does not answer, or the actor is moving`
     if (!call.isOut) return 'the actor is moving to another host'
-    return "a method or the store is slow (a method that has begun goes on; to wait longer, set the actor type's 'timeout'), or actors are calling each other in a cycle (break it with tell)"
+    return "a method or the store is slow (a method that has begun goes on; to wait longer, set the actor type's 'timeout'), or actors are calling each other in a cycle (break it with self.tell)"
   }
 
   #giveUp(call: Call, code: ErrorCode, what: string, cause?: unknown): void {

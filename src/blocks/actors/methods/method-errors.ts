@@ -45,6 +45,6 @@ export function lostChanges(id: string, why: string): AlthingError {
 
 /** It has the code of the timeout that would otherwise end the call. */
 export function callCycle(cycle: readonly string[]): AlthingError {
-  const message = `actors await each other in a cycle: ${[cycle.at(-1), ...cycle].join(' -> ')}; break it with tell, or with a method in 'readOnly'`
+  const message = `actors await each other in a cycle: ${[cycle.at(-1), ...cycle].join(' -> ')}; break it with self.tell, or with a method in 'readOnly'`
   return refusal('timeout', message, { cycle })
 }
