@@ -232,7 +232,9 @@ export class QueueOverview {
   async remove(queue: string, options: CallOptions & { readonly force?: boolean } = {}): Promise<void> {
     const { force = false, ...rest } = callOptions(options, ['force', ...callNames])
     if (typeof force !== 'boolean') throw invalidArgument('force', force, 'true or false')
-    if (force) refuseOwn('queue', queue, 'force the removal of')
+    // A hook or cache that no process serves any more has no other way to drop its work.
+    if (force && ownerOf('queue', queue)?.block === 'workflows')
+      refuseOwn('queue', queue, 'force the removal of')
     await this.#on(queue, rest, async (link, call) => {
       const assertIdle = async (mayHaveJobs: boolean): Promise<void> => {
         const { workers, waiting, delayed = 0, active, retrying, dead } = await summaryOf(link, call)

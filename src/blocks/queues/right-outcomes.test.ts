@@ -228,10 +228,13 @@ test.each(['transactions/reminder', 'caches/users', 'mail/endings/audit'])(
         () => queue.reschedule(id, { delay: 0 }),
         () => overview.purge(name, { state: 'delayed' }),
         () => overview.replay(name, { id, data: 1 }),
-        () => overview.remove(name, { force: true }),
       ])
         await expect(call()).rejects.toThrow('keeps its state there')
       expect(await overview.list()).toMatchObject([{ name, delayed: 1 }])
+      // A retired hook or cache leaves work that nothing else can end.
+      const removal = overview.remove(name, { force: true })
+      if (name.startsWith('transactions/')) await expect(removal).rejects.toThrow('keeps its state there')
+      else expect(await removal.then(() => overview.list())).toEqual([])
     }),
 )
 

@@ -25,7 +25,7 @@ const rules: Record<NameKind, readonly Rule[]> = {
       (name) => ({
         block: 'endings',
         owner: `the onEnd hook '${name}'`,
-        advice: 'let the hook handle its endings',
+        advice: 'let the hook handle its endings, or retire it and remove its queue with force',
       }),
     ],
     [
@@ -38,7 +38,11 @@ const rules: Record<NameKind, readonly Rule[]> = {
     ],
     [
       /^caches\/(.+)$/s,
-      (name) => ({ block: 'caches', owner: `the cache '${name}'`, advice: 'let it save its pending writes' }),
+      (name) => ({
+        block: 'caches',
+        owner: `the cache '${name}'`,
+        advice: 'let it save its pending writes, or retire it and remove its queue with force',
+      }),
     ],
   ],
   topic: [
