@@ -32,6 +32,9 @@ class Point {
   get double(): number {
     return 2 * this.x
   }
+  describe(): string {
+    return 'see this.#x'
+  }
 }
 
 const dialect = valueDialects.internal

@@ -3,6 +3,8 @@
 /** A field, but not the call of a private method. Compilers for older targets replace the former with a helper. */
 const privateField = /\bthis\.#[\w$]+(?![\w$(])|[Pp]rivate_?(?:[Ff]ield_?)?[GgSs]et\b/
 
+const commentOrString = /\/\/.*|\/\*[^]*?\*\/|(['"])(?:\\.|(?!\1).)*\1/g
+
 interface ClassTraits {
   readonly hasFields: boolean
   readonly hasGetter: boolean
@@ -34,5 +36,6 @@ function traitsOf(prototype: object | null): ClassTraits {
 }
 
 function usesPrivateField(member: unknown): boolean {
-  return typeof member === 'function' && privateField.test(Function.prototype.toString.call(member))
+  if (typeof member !== 'function') return false
+  return privateField.test(Function.prototype.toString.call(member).replace(commentOrString, ''))
 }
