@@ -1,6 +1,6 @@
 import type { OpenBlobs } from './files/adapters/public-blobs.ts'
 import { type OwnClient, engineOf } from '../engines/open/own-client.ts'
-import { checkOptionNames } from '../core/contracts/call-options.ts'
+import { assertKnownOptions, warnOfNoEffect } from '../core/contracts/known-options.ts'
 import { hostname } from 'node:os'
 import { applicationLogger } from '../world/application-logger.ts'
 import { ShutdownBudget, type UnfinishedWork } from '../core/block/shutdown-budget.ts'
@@ -13,7 +13,6 @@ import { invalidArgument, refusal } from '../core/contracts/errors.ts'
 import { isPermanent } from '../core/contracts/background-failure.ts'
 import { upkeepDuty } from '../core/serverless/upkeep-duty.ts'
 import { durationArgument } from '../core/contracts/duration-argument.ts'
-import { warnOfNoEffect } from '../core/contracts/known-options.ts'
 import type { Log } from '../core/contracts/log.ts'
 import type { Store } from '../core/contracts/store.ts'
 import { keepingAlive, untilFired } from '../core/contracts/waiting.ts'
@@ -222,7 +221,7 @@ export async function open(target: string | OwnClient, options: OpenOptions = {}
   if (options.accept === undefined) acceptedByEnvironment()
   checkHomes(options.homes)
   const isServerless = serverlessOf(options.serverless) !== undefined
-  checkOptionNames(options, optionNames)
+  assertKnownOptions(options, optionNames)
   warnOfOtherEngines(kind.schemes[0], options)
   if (options.logger !== undefined) applicationLogger(options.logger)
   const dry = dryStartKey in options ? undefined : dryStart()
@@ -293,7 +292,7 @@ function mayStartWithout(scheme: string, options: OpenOptions): boolean {
  * ```
  */
 export async function openBlobs(url: string, options: EngineOptions = {}): Promise<OpenBlobs> {
-  checkOptionNames(options, optionNames)
+  assertKnownOptions(options, optionNames)
   refuseOlderSetting(options.compatibility)
   const { openOwnBlobs } = await lateModule(() => import('./files/adapters/paired-blobs.ts'))
   const { publicBlobs } = await lateModule(() => import('./files/adapters/public-blobs.ts'))
@@ -569,7 +568,7 @@ export class Althing {
    */
   drain(): Promise<void>
   async drain(options?: GracePeriod): Promise<DrainReport | void> {
-    checkOptionNames(options, ['grace', 'signal'])
+    if (options !== undefined) assertKnownOptions(options, ['grace', 'signal'])
     const { grace, signal } = options ?? {}
     const graceMs = grace === undefined ? undefined : durationArgument('grace', grace)
     const budget = new ShutdownBudget(this.world, graceMs)

@@ -1,6 +1,6 @@
 import { isDate } from '../../core/base/any-realm.ts'
 import { type WorkPort, workPorts } from '../../core/block/owned-work.ts'
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { byteStringFromText } from '../../core/base/bytes.ts'
 import type { OptionConflict, Statement } from '../../core/block/stated-options.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
@@ -86,7 +86,7 @@ export class ActorKind {
   constructor(name: string, options: AnyOptions) {
     this.name = name
     this.keys = new ActorKeys(name)
-    checkOptionNames(options, optionNames)
+    assertKnownOptions(options, optionNames)
     const { state, methods, wake, sleep, partitions, migrate } = options
     const { copyValues = false } = options
     const { prefix = `/actors/${keySegment('name', name)}/` } = options

@@ -2,7 +2,7 @@ import { byteStringFromText, type KeySpan, prefixRange } from '../../core/base/b
 import { objectFromBytes } from '../../core/base/json-bytes.ts'
 import { readKeys } from '../../core/block/key-operations.ts'
 import { keysIn } from '../../core/block/range-pages.ts'
-import { callOptions } from '../../core/contracts/call-options.ts'
+import { callOptions } from '../../core/contracts/known-options.ts'
 import { ifError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { didYouMean } from '../../core/contracts/no-such-name.ts'
 import { type CallOptions, limitsOf, type Store } from '../../core/contracts/store.ts'

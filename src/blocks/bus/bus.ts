@@ -1,6 +1,6 @@
 import { interrupt } from '../../core/block/interrupt.ts'
 import { valueDialects } from '../../core/contracts/values.ts'
-import { callOptions, checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions, callOptions } from '../../core/contracts/known-options.ts'
 import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { type Place, placeOf } from '../../core/admission/places.ts'
 import { detached } from '../../core/base/async-context.ts'
@@ -182,7 +182,7 @@ export class BusService extends Service {
     data: unknown,
     options: RequestOptions = {},
   ): Promise<Answer> {
-    checkOptionNames(options, requestOptionNames)
+    assertKnownOptions(options, requestOptionNames)
     const { timeout, signal } = withDefaults({ timeout: '5s' }, options)
     const question = {
       header: this.#header(subject, options),
@@ -246,7 +246,7 @@ export class BusService extends Service {
    */
   exchange(name: string, options: ExchangeOptions = {}): Exchange {
     this.assertOpen()
-    checkOptionNames(options, ['kind'])
+    assertKnownOptions(options, ['kind'])
     const exchange = new Exchange(this.#options, name, options, (queue) => this.#queueService().open(queue))
     const key = `${exchange.kind} ${name}`
     const known = this.#exchanges.get(key) ?? exchange
@@ -292,7 +292,7 @@ export class BusService extends Service {
 
   #inbox(pattern: string, options: SubscribeOptions, handle: InboxOptions['handle'], place?: Place): Inbox {
     this.assertOpen()
-    checkOptionNames(options, ['concurrency', 'maxMessages', 'signal'])
+    assertKnownOptions(options, ['concurrency', 'maxMessages', 'signal'])
     const { concurrency, maxMessages } = withDefaults({ concurrency: 1, maxMessages: 1_000 }, options)
     return new Inbox({
       world: this.world,

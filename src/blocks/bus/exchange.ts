@@ -1,4 +1,4 @@
-import { callOptions, checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions, callOptions } from '../../core/contracts/known-options.ts'
 import { oneOf } from '../../core/contracts/one-of.ts'
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
 import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
@@ -100,7 +100,7 @@ export class Exchange {
 
   /** Atomically adds a job to every queue with a matching binding. Each job has the subject in its header. */
   async publish(subject: string, data: unknown, options: RouteOptions = {}): Promise<Routed> {
-    checkOptionNames(options, jobOptionNames)
+    assertKnownOptions(options, jobOptionNames)
     const { headers = {}, signal, timeoutMs, fence } = options
     wordsOf('subject', subject, false)
     checkedHeaders('headers', headers)

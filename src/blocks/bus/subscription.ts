@@ -1,7 +1,7 @@
 import type { World } from '../../core/contracts/world.ts'
 import { warningIfSlow } from '../../core/block/slow-close.ts'
 import { interrupt } from '../../core/block/interrupt.ts'
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
@@ -53,7 +53,7 @@ export class Subscription {
 
   /** Unsubscribes, and resolves once the buffered messages are handled. `signal` cancels only the wait. */
   async drain(options: Pick<CallOptions, 'signal'> = {}): Promise<void> {
-    checkOptionNames(options, ['signal'])
+    assertKnownOptions(options, ['signal'])
     this.#ended ??= this.#end()
     await untilAborted(
       this.#ended.then(() => this.#inbox.drain()).then(() => this.#hooks.release?.()),

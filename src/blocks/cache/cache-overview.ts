@@ -1,5 +1,5 @@
 import { type Listing, listing } from '../../core/contracts/listing.ts'
-import { callOptions, callNames } from '../../core/contracts/call-options.ts'
+import { callNames, callOptions } from '../../core/contracts/known-options.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'

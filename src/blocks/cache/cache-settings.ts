@@ -1,4 +1,4 @@
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { copyValue } from '../../core/base/copy-value.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
@@ -60,7 +60,7 @@ export interface CacheSettings<Value> {
 
 /** Throws `invalid-argument`. */
 export function cacheSettings<Value>(options: CacheOptions<Value>): CacheSettings<Value> {
-  checkOptionNames(options, [...Object.keys(cacheDefaults), ...withoutDefault])
+  assertKnownOptions(options, [...Object.keys(cacheDefaults), ...withoutDefault])
   const given = withDefaults(cacheDefaults, options)
   const { load, save, mayExist, refreshAfter, maxLoads } = options
   if (typeof given.jitter !== 'number' || !(given.jitter >= 0 && given.jitter <= 1))

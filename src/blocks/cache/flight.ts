@@ -1,4 +1,4 @@
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import type { AdmissionQueue } from '../../core/admission/admission-queue.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
@@ -342,7 +342,7 @@ export class Flight<Value> {
           },
           token: claim?.token,
           keep: (options) => {
-            checkOptionNames(options, ['ttl', 'tags'])
+            assertKnownOptions(options, ['ttl', 'tags'])
             keep = keptAs(keep, options)
           },
         }),

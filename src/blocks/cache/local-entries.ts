@@ -1,4 +1,4 @@
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { CacheSettings } from './cache-settings.ts'
 import type { MemoryOptions } from './cache-types.ts'
@@ -40,7 +40,7 @@ export class LocalEntries<Value> {
     this.#feed = feed
     this.#settings = settings
     if (memory === false) return
-    checkOptionNames(memory, ['policy', 'maxEntries', 'maxWeight', 'weigh'])
+    assertKnownOptions(memory, ['policy', 'maxEntries', 'maxWeight', 'weigh'])
     const { weigh, ...bounds } = memory
     this.#memory = createMemoryCache<LocalEntry<Value>>({
       ...bounds,

@@ -1,5 +1,5 @@
 import { withTimeout } from '../../core/block/call-limit.ts'
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { Backoff } from '../../core/base/backoff.ts'
 import { AlthingError, invalidArgument, refusal, isAlthingError } from '../../core/contracts/errors.ts'
 import type { WriteOptions } from '../../core/contracts/store.ts'
@@ -116,7 +116,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
   }
 
   async get(key: string, options: GetOptions = {}): Promise<Value | undefined> {
-    checkOptionNames(options, getOptionNames)
+    assertKnownOptions(options, getOptionNames)
     const { load, copy } = this.#settings
     const entry = this.#hit(key, load, options)
     return entry === undefined ? await this.#fetched(key, load, options) : copy(entry.value)
@@ -127,7 +127,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     load: Load<Loaded>,
     options: SetOptions = {},
   ): Promise<Value | Loaded> {
-    checkOptionNames(options, setOptionNames)
+    assertKnownOptions(options, setOptionNames)
     const entry = this.#hit(key, load, options)
     if (entry !== undefined) return this.#settings.copy(entry.value) as Value | Loaded
     if (typeof load !== 'function') throw invalidArgument('load', load, 'a function')
@@ -138,7 +138,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     this.#assertOpen()
     const { world } = this.#parts
     const { parse, save } = this.#settings
-    checkOptionNames(options, [...setOptionNames, 'fence'])
+    assertKnownOptions(options, [...setOptionNames, 'fence'])
     const entry = newEntry(world, this.#settings, value, keptAs({}, options))
     const asRead = (): Value => asStored(value, valueDialects.internal)
     let parsed: Value | undefined
@@ -200,7 +200,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
   }
 
   async delete(key: string, options: WriteOptions = {}): Promise<boolean> {
-    checkOptionNames(options, deleteOptionNames)
+    assertKnownOptions(options, deleteOptionNames)
     this.#assertOpen()
     const change: Change<boolean> = async (call, isReplaced, findsEntry) => {
       const hasDeleted = !isReplaced && (await this.#delete(key, call))
@@ -220,14 +220,14 @@ export class TwoLevelCache<Value> implements Cache<Value> {
   }
 
   async invalidateTag(tag: string, options: WriteOptions = {}): Promise<number> {
-    checkOptionNames(options, deleteOptionNames)
+    assertKnownOptions(options, deleteOptionNames)
     this.#assertOpen()
     const change = (call: WriteOptions) => this.#changingAll(() => this.#parts.shared.deleteTagged(tag, call))
     return (await this.#invalidating({ tag }, options, change)) ?? 0
   }
 
   async clear(options: WriteOptions = {}): Promise<void> {
-    checkOptionNames(options, deleteOptionNames)
+    assertKnownOptions(options, deleteOptionNames)
     this.#assertOpen()
     await this.#invalidating({}, options, (call) => this.#changingAll(() => this.#parts.shared.clear(call)))
   }
@@ -281,7 +281,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
   }
 
   async warm(keys: Iterable<string>, options: WarmOptions = {}): Promise<void> {
-    checkOptionNames(options, ['concurrency', 'signal', 'timeout'])
+    assertKnownOptions(options, ['concurrency', 'signal', 'timeout'])
     const { concurrency: given, ...call } = options
     const concurrency = wholeNumber('concurrency', given ?? 10, 1, 1_000)
     if (this.#settings.load === undefined)
@@ -302,7 +302,7 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     call: (...given: Arguments) => Result | Promise<Result>,
     options: WrapOptions<Arguments> = {},
   ): (...given: Arguments) => Promise<Result> {
-    checkOptionNames(options, ['key', 'ttl', 'tags'])
+    assertKnownOptions(options, ['key', 'ttl', 'tags'])
     const { key = keyOfArguments, ...keep } = options
     if (typeof call !== 'function') throw invalidArgument('call', call, 'a function')
     if (typeof key !== 'function') throw invalidArgument('key', key, 'a function that gets the arguments')

@@ -8,8 +8,7 @@ import type { Requirements } from '../../core/block/guarantees.ts'
 import { deleteKey } from '../../core/block/key-operations.ts'
 import { randomId } from '../../core/block/names.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
-import { assertServiceOptions } from '../../core/block/service-options.ts'
-import { Service, type ServiceOptions } from '../../core/block/service.ts'
+import { Service, serviceOptionNames, type ServiceOptions, withoutParts } from '../../core/block/service.ts'
 import { changedContent, layerOf } from './config-document.ts'
 import { ConfigFollower } from './config-follower.ts'
 import {
@@ -75,7 +74,7 @@ import { checkedLabels } from './staged-release.ts'
 import type { StandardSchema } from '../../core/schemas/standard-schema.ts'
 import type { SecretKeys } from '../../core/contracts/secret-keys.ts'
 import { readOrLastKnown } from '../../core/block/last-known.ts'
-import { callNames, callOptions, checkOptionNames, writeNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions, callNames, callOptions, writeNames } from '../../core/contracts/known-options.ts'
 import { type Listing, listing, pagedListing } from '../../core/contracts/listing.ts'
 
 /** The guarantees that this block requires from the storage engine. */
@@ -148,7 +147,7 @@ export class ConfigService extends Service {
 
   constructor(options: ConfigServiceOptions) {
     super('config', configRequirements, options)
-    assertServiceOptions(options, ['maxHistory'])
+    assertKnownOptions(withoutParts(options), [...serviceOptionNames, 'maxHistory'])
     preloadValidator()
     const { store, world } = this
     const { maxHistory } = options
@@ -175,7 +174,7 @@ export class ConfigService extends Service {
     options: OpenConfigOptions<Values> = {},
   ): ConfigReader<Values> {
     this.assertOpen()
-    checkOptionNames(options, [
+    assertKnownOptions(options, [
       'schema',
       'instance',
       'labels',
@@ -221,7 +220,7 @@ export class ConfigService extends Service {
    * @throws `stale-token` if `fence` is no longer held.
    */
   async change(scope: string, change: ConfigChange, options: ConfigChangeOptions): Promise<ConfigDocument> {
-    checkOptionNames(change, ['set', 'unset', 'secret', 'instance'])
+    assertKnownOptions(change, ['set', 'unset', 'secret', 'instance'])
     assertAuthor(options)
     const set = Object.entries(change.set ?? {}).map(
       ([key, value]) => [checkedKey('key', key), jsonValue(key, value)] as const,

@@ -8,7 +8,7 @@ import { keySegment, leaseTtlMs } from '../../core/block/names.ts'
 import { mergeStated } from '../../core/block/stated-options.ts'
 import { type CronTimes, cronTimes, intervalTimes } from './cron-times.ts'
 import type { CronDefinition, MissedPolicy, ScheduleOptions } from './cron-types.ts'
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 
 /** The default values of the options. */
 export const cronDefaults = {
@@ -33,7 +33,7 @@ export type StatedSchedule = Partial<CronDefinition>
 
 /** Throws `invalid-argument`, naming the option. */
 export function statedSchedule(options: ScheduleOptions): StatedSchedule {
-  checkOptionNames(options, [
+  assertKnownOptions(options, [
     'name',
     'schedule',
     'every',

@@ -3,7 +3,13 @@ import { withAnySignal } from '../../core/base/any-signal.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { isPermanent, reportFailure } from '../../core/contracts/background-failure.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
-import { refuseFence, replaces } from '../../core/contracts/known-options.ts'
+import {
+  assertKnownOptions,
+  callNames,
+  callOptions,
+  refuseFence,
+  replaces,
+} from '../../core/contracts/known-options.ts'
 import { type KeyValue, type CallOptions } from '../../core/contracts/store.ts'
 import { abortedError, keepingAlive, pause, untilAborted } from '../../core/contracts/waiting.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
@@ -24,7 +30,6 @@ import {
 } from './cron-types.ts'
 import { Declarer } from './declared-schedules.ts'
 import { AgreedClock, beaconClock } from './instance-clocks.ts'
-import { callNames, callOptions, checkOptionNames } from '../../core/contracts/call-options.ts'
 import { type Listing, listing } from '../../core/contracts/listing.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 
@@ -156,7 +161,7 @@ export class CronService extends Service {
    */
   async pause(name: string, options: { readonly by?: string; readonly reason?: string } = {}): Promise<void> {
     refuseFence(options)
-    checkOptionNames(options, ['by', 'reason'])
+    assertKnownOptions(options, ['by', 'reason'])
     await this.#office.pause(name, { by: options.by ?? this.#instance, reason: options.reason })
   }
 
@@ -184,7 +189,7 @@ export class CronService extends Service {
    * @throws `not-found` unless the history has the run, or `conflict` if it has succeeded or is unfinished.
    */
   async replay(name: string, id: string, options: { readonly dryRun?: boolean } = {}): Promise<CronPending> {
-    checkOptionNames(options, ['dryRun'])
+    assertKnownOptions(options, ['dryRun'])
     return await this.#office.replay(name, id, options.dryRun === true)
   }
 

@@ -1,4 +1,4 @@
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { httpUrlArgument, parseHostPort } from '../../core/contracts/address.ts'
@@ -38,7 +38,7 @@ const intervalMsMin = 10
 /** Checked, and with its defaults. Throws `invalid-argument`. */
 export function checkTiming(schedule: CheckSchedule): CheckTiming {
   const { interval, timeout, flap } = schedule
-  checkOptionNames(flap, ['maxChanges', 'window'])
+  if (flap !== undefined) assertKnownOptions(flap, ['maxChanges', 'window'])
   const timing = {
     intervalMs: durationArgument('check.interval', interval ?? checkDefaults.intervalMs),
     timeoutMs: durationArgument('check.timeout', timeout ?? checkDefaults.timeoutMs),

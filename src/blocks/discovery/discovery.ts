@@ -31,7 +31,7 @@ import { RegistrationHandle } from './registration.ts'
 import { assertBalancerOptions, type BalancerOptions, ServiceBalancer } from './service-balancer.ts'
 import { SharedLeases } from './shared-leases.ts'
 import { type MaybeStale, readOrLastKnown } from '../../core/block/last-known.ts'
-import { callOptions, checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions, callOptions } from '../../core/contracts/known-options.ts'
 import { type Listing, listing } from '../../core/contracts/listing.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import { assertResident } from '../../core/contracts/shifts.ts'
@@ -72,7 +72,7 @@ export class Discovery extends Service implements ServiceDirectory {
   async register(options: RegisterOptions): Promise<Registration & { close(): Promise<void> }> {
     assertResident(this.world, 'registering a service')
     this.assertOpen()
-    checkOptionNames(options, [
+    assertKnownOptions(options, [
       'service',
       'id',
       'address',
@@ -85,7 +85,7 @@ export class Discovery extends Service implements ServiceDirectory {
     ])
     const { check, signal } = options
     if (signal?.aborted === true) throw abortedError(signal)
-    if (check !== undefined) checkOptionNames(check, checkFields)
+    if (check !== undefined) assertKnownOptions(check, checkFields)
     const spec = check === undefined ? undefined : checkSpec(check)
     const tracker = new HealthTracker(check === undefined ? 'healthy' : 'unknown', checkTiming(check ?? {}))
     const nonce = randomId(this.world)
@@ -167,7 +167,7 @@ export class Discovery extends Service implements ServiceDirectory {
    * ```
    */
   watch(service: string, options: WatchServiceOptions = {}): LiveSet & AsyncDisposable {
-    checkOptionNames(options, ['signal', 'staleAfter'])
+    assertKnownOptions(options, ['signal', 'staleAfter'])
     this.assertOpen()
     const staleAfterMs = durationArgument(
       'staleAfter',

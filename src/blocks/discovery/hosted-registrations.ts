@@ -16,7 +16,7 @@ import {
   instanceOf,
   serviceRange,
 } from './instance-entry.ts'
-import { callOptions, checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions, callOptions } from '../../core/contracts/known-options.ts'
 import { didYouMean } from '../../core/contracts/no-such-name.ts'
 
 /**
@@ -62,7 +62,7 @@ export class HostedRegistrations {
    * @throws `conflict` if a process has registered the id itself and `takeOver` is not set.
    */
   async register(options: HostOptions, call: CallOptions = {}): Promise<ServiceInstance> {
-    checkOptionNames(options, [
+    assertKnownOptions(options, [
       'service',
       'id',
       'address',

@@ -16,7 +16,7 @@ import { changeInstance, type InstanceEntry } from './instance-entry.ts'
 import { shortText } from '../../core/block/names.ts'
 import { OwnEntry } from './own-entry.ts'
 import type { RegistryDependencies } from './registry-entry.ts'
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 
 export interface RegistrationOptions extends RegistryDependencies {
   readonly entry: InstanceEntry
@@ -116,7 +116,7 @@ export class RegistrationHandle implements Registration {
 
   async update(changes: InstanceUpdate): Promise<void> {
     this.#assertOpen()
-    checkOptionNames(changes, ['address', 'zone', 'version', 'weight', 'metadata'])
+    assertKnownOptions(changes, ['address', 'zone', 'version', 'weight', 'metadata'])
     this.#entry.wanted = changeInstance(this.#entry.wanted, changes)
     await this.#entry.sync()
   }
@@ -141,7 +141,7 @@ export class RegistrationHandle implements Registration {
   }
 
   async deregister(options: { readonly drainFor?: Duration } = {}): Promise<void> {
-    checkOptionNames(options, ['drainFor'])
+    assertKnownOptions(options, ['drainFor'])
     this.#deregistering ??= this.#deregister(options.drainFor)
     const deregistering = this.#deregistering
     try {

@@ -1,4 +1,4 @@
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -282,7 +282,7 @@ export class ServiceBalancer {
 
 /** Throws `invalid-argument`. */
 export function assertBalancerOptions(options: BalancerOptions): void {
-  checkOptionNames(options, [
+  assertKnownOptions(options, [
     'policy',
     'zone',
     'zoneShareMin',

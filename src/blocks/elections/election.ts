@@ -9,7 +9,7 @@ import type { Requirements } from '../../core/block/guarantees.ts'
 import { LeadershipHandle } from './leadership.ts'
 import { leaseTtlMs, randomId, shortText } from '../../core/block/names.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
-import { callOptions, checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions, callOptions } from '../../core/contracts/known-options.ts'
 import { type Listing, listing } from '../../core/contracts/listing.ts'
 import { assertResident } from '../../core/contracts/shifts.ts'
 
@@ -49,7 +49,7 @@ export class ElectionService extends Service {
    */
   async campaign(name: string, options: CampaignOptions = {}): Promise<Leadership> {
     assertResident(this.world, 'campaigning in an election')
-    checkOptionNames(options, ['candidate', 'value', 'ttl', 'signal'])
+    assertKnownOptions(options, ['candidate', 'value', 'ttl', 'signal'])
     const keys = electionKeys(name)
     const candidate = options.candidate ?? randomId(this.world)
     keys.candidate(candidate)
@@ -101,7 +101,7 @@ export class ElectionService extends Service {
    * ```
    */
   observe(name: string, options: { readonly signal?: AbortSignal } = {}): AsyncIterable<ElectionState> {
-    checkOptionNames(options, ['signal'])
+    assertKnownOptions(options, ['signal'])
     const read = (kv: KeyValue | undefined, revision: number) => ({ leader: leaderOf(kv), revision })
     return this.follow(electionKeys(name).leader, read, options.signal, (before, now) =>
       isSameLeader(before.leader, now.leader),

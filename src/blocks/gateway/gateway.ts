@@ -26,7 +26,7 @@ import { checkedRules, serviceOptionNames } from './rules/gateway-rule-schema.ts
 import { type GatewayParts, GatewayServices } from './gateway-services.ts'
 import { RecentRoutes, type RequestExplanation, type RouteRecord } from './requests/recent-routes.ts'
 import { RequestIds } from './clients/request-ids.ts'
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { withCurrentRuleNames } from './migrations/rule-names.ts'
 import { openedStores } from '../../core/block/opened-store.ts'
 
@@ -179,7 +179,7 @@ export async function createGateway(
   dependencies: GatewayDependencies,
   options: GatewayOptions | RoutedGatewayOptions,
 ): Promise<Gateway> {
-  checkOptionNames(options, optionNames)
+  assertKnownOptions(options, optionNames)
   const maxRecentRoutes = wholeNumber('maxRecentRoutes', options.maxRecentRoutes ?? 256, 0, 10_000)
   const config = parseRoutingOptions(options)
   const { service, routes } = options as Partial<GatewayOptions & RoutedGatewayOptions>
@@ -329,7 +329,7 @@ class RunningGateway implements Gateway {
   }
 
   async drain(options: { readonly within?: Duration; readonly idle?: Duration } = {}): Promise<void> {
-    checkOptionNames(options, ['within', 'idle'])
+    assertKnownOptions(options, ['within', 'idle'])
     const idleMs = options.idle === undefined ? undefined : durationArgument('idle', options.idle, 1)
     await this.#server.drain(durationArgument('within', options.within ?? '30s'), idleMs)
     this.#stopFollowing()

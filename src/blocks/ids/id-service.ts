@@ -4,8 +4,7 @@ import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
 import { leaseTtlMs, shortText } from '../../core/block/names.ts'
-import { assertServiceOptions } from '../../core/block/service-options.ts'
-import { Service, type ServiceOptions } from '../../core/block/service.ts'
+import { Service, serviceOptionNames, type ServiceOptions, withoutParts } from '../../core/block/service.ts'
 import { defaultLayout, layoutOf, type SnowflakeLayout } from '../../protocols/snowflake/layout.ts'
 import { explainIdIn, type IdExplanation, layoutConflict } from './explain-id.ts'
 import { FixedWorker } from './fixed-worker.ts'
@@ -21,7 +20,7 @@ import {
 } from './snowflake-types.ts'
 import { Uuids } from './uuids.ts'
 import { decodeLayout, encodeRecord, WorkerKeys } from './worker-records.ts'
-import { callNames, callOptions, checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions, callNames, callOptions } from '../../core/contracts/known-options.ts'
 
 /** The engine guarantees that unique IDs need. Uniqueness does not depend on leases expiring on time. */
 export const idRequirements: Requirements = { recipe: 'ids', needs: ['linearizable', 'durable', 'fencing'] }
@@ -56,7 +55,7 @@ export class IdService extends Service {
 
   constructor(options: IdServiceOptions) {
     super('ids', idRequirements, options)
-    assertServiceOptions(options, ['label', 'maxOpen'])
+    assertKnownOptions(withoutParts(options), [...serviceOptionNames, 'label', 'maxOpen'])
     this.#label = shortText('label', options.label, 256) ?? 'unnamed'
     this.#maxOpen = wholeNumber('maxOpen', options.maxOpen ?? defaultMaxOpen, 1, 1_000_000)
     this.uuids = new Uuids(options.world)
@@ -75,7 +74,13 @@ export class IdService extends Service {
    * ```
    */
   async snowflake(namespace = 'default', options: SnowflakeOptions = {}): Promise<SnowflakeGenerator> {
-    checkOptionNames(options, ['datacentre', 'layout', 'label', 'signal', ...Object.keys(snowflakeDefaults)])
+    assertKnownOptions(options, [
+      'datacentre',
+      'layout',
+      'label',
+      'signal',
+      ...Object.keys(snowflakeDefaults),
+    ])
     const layout = givenLayout(options.layout)
     const timing = timingOf(options)
     const datacentre = wholeNumber('datacentre', options.datacentre ?? 0, 0, 2 ** layout.datacentreBits - 1)
@@ -213,7 +218,7 @@ export interface FixedSnowflakeOptions extends SnowflakeTimeOptions {
  * `corrupt` if that timestamp cannot be read.
  */
 export async function openFixedSnowflake(options: FixedSnowflakeOptions): Promise<SnowflakeGenerator> {
-  checkOptionNames(options, [
+  assertKnownOptions(options, [
     'world',
     'worker',
     'datacentre',
@@ -231,6 +236,6 @@ export async function openFixedSnowflake(options: FixedSnowflakeOptions): Promis
 }
 
 function givenLayout(layout: Partial<SnowflakeLayout> = {}): SnowflakeLayout {
-  checkOptionNames(layout, Object.keys(defaultLayout))
+  assertKnownOptions(layout, Object.keys(defaultLayout))
   return layoutOf(layout)
 }

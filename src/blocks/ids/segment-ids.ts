@@ -11,7 +11,7 @@ import type { World } from '../../core/contracts/world.ts'
 import { keySegment } from '../../core/block/names.ts'
 import { snowflakeMax } from '../../protocols/snowflake/layout.ts'
 import { type Segment, SegmentBuffer, type SegmentSteps } from '../../protocols/snowflake/segment-buffer.ts'
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 
 /** Options for `ids.segment`. */
 export interface SegmentOptions {
@@ -70,7 +70,7 @@ export class SegmentIds {
   #known: { readonly revision: number; readonly next: bigint } = { revision: 0, next: 0n }
 
   constructor(parts: SegmentParts, tag: string, options: SegmentOptions = {}) {
-    checkOptionNames(options, Object.keys(segmentDefaults))
+    assertKnownOptions(options, Object.keys(segmentDefaults))
     this.#parts = parts
     this.tag = tag
     this.#key = `/althing/ids/segments/${keySegment('tag', tag)}`
@@ -122,7 +122,7 @@ export class SegmentIds {
    * @throws `timeout`, `aborted`, `closed`, or `no-space` once the sequence reaches 2^63.
    */
   async nextAsync(options: NextSegmentIdOptions = {}): Promise<bigint> {
-    checkOptionNames(options, ['signal', 'timeout'])
+    assertKnownOptions(options, ['signal', 'timeout'])
     const timeoutMs = durationArgument('timeout', options.timeout ?? segmentDefaults.timeout)
     const limit = new WaitLimit()
       .endWith(options.signal)

@@ -16,7 +16,7 @@ import type { GeneratorTiming } from './generator-timing.ts'
 import { clockOutOfRange, idTimedOut, refusedIds } from './id-refusals.ts'
 import type { NextOptions, SnowflakeGenerator, WorkerHold } from './snowflake-types.ts'
 import type { Tenure, TenureSource } from './tenure.ts'
-import { callOptions, checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions, callOptions } from '../../core/contracts/known-options.ts'
 
 export interface GeneratorParts {
   readonly world: World
@@ -124,7 +124,7 @@ export class TenuredGenerator implements SnowflakeGenerator {
   }
 
   async nextAsync(options: NextOptions = {}): Promise<bigint> {
-    checkOptionNames(options, ['signal', 'timeout'])
+    assertKnownOptions(options, ['signal', 'timeout'])
     const { world, timing } = this.#parts
     const timeoutMs = durationArgument('timeout', options.timeout ?? '5s')
     const limit = new WaitLimit()

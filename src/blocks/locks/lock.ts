@@ -29,7 +29,7 @@ import {
   type WithArguments,
   turnNames,
 } from './turn-taker.ts'
-import { callOptions, checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions, callOptions } from '../../core/contracts/known-options.ts'
 import { type Listing, listing } from '../../core/contracts/listing.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 
@@ -74,7 +74,7 @@ export class LockService extends TurnTaker {
    * ```
    */
   async acquire(name: string, options: AcquireOptions = {}): Promise<Lock> {
-    checkOptionNames(options, lockNames)
+    assertKnownOptions(options, lockNames)
     const request = this.request([lockLine(name, modeOf(options.mode))], options, waitOf(options))
     return await this.#acquire(request, modeOf(options.mode), options.owner)
   }
@@ -89,7 +89,7 @@ export class LockService extends TurnTaker {
    * ```
    */
   async tryAcquire(name: string, options: Omit<AcquireOptions, 'waitTimeout'> = {}): Promise<Lock | null> {
-    checkOptionNames(options, lockNames)
+    assertKnownOptions(options, lockNames)
     const mode = modeOf(options.mode)
     const request = this.request([lockLine(name, mode)], options, 0)
     return await orNullIfTaken(async () => {
@@ -109,7 +109,7 @@ export class LockService extends TurnTaker {
    * ```
    */
   async acquireAll(names: readonly string[], options: AcquireAllOptions = {}): Promise<MultiLock> {
-    checkOptionNames(options, turnNames)
+    assertKnownOptions(options, turnNames)
     return await this.#acquireLines(this.request(linesOf(names), options, waitOf(options)))
   }
 
@@ -118,7 +118,7 @@ export class LockService extends TurnTaker {
     names: readonly string[],
     options: Omit<AcquireAllOptions, 'waitTimeout'> = {},
   ): Promise<MultiLock | null> {
-    checkOptionNames(options, turnNames)
+    assertKnownOptions(options, turnNames)
     const request = this.request(linesOf(names), options, 0)
     return await orNullIfTaken(async () =>
       (await this.#isTaken(request)) ? null : await this.#acquireLines(request),
@@ -170,7 +170,7 @@ export class LockService extends TurnTaker {
    * there are several readers and no `token`.
    */
   async forceRelease(name: string, options: ForceReleaseOptions): Promise<ForcedLockRelease> {
-    checkOptionNames(options, ['by', 'reason', 'token'])
+    assertKnownOptions(options, ['by', 'reason', 'token'])
     this.assertOpen()
     return await this.#overview.forceRelease(name, options)
   }

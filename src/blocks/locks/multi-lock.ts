@@ -9,7 +9,7 @@ import { keySegment } from '../../core/block/names.ts'
 import { Announcement } from './announcement.ts'
 import type { LockEntry } from './lock-entry.ts'
 import type { MultiLock } from './lock-types.ts'
-import { callOptions } from '../../core/contracts/call-options.ts'
+import { callOptions } from '../../core/contracts/known-options.ts'
 
 /** Each name stands for a key, a comparison and a read in one transaction. */
 const namesMax = 32

@@ -6,8 +6,8 @@ import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
 import { leaseTtlMs, shortText } from '../../core/block/names.ts'
-import { assertServiceOptions } from '../../core/block/service-options.ts'
-import { Service, type ServiceOptions } from '../../core/block/service.ts'
+import { Service, serviceOptionNames, type ServiceOptions, withoutParts } from '../../core/block/service.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import type { Hold } from './hold-types.ts'
 import type { Line } from './line.ts'
 import type { LockEntry } from './lock-entry.ts'
@@ -55,7 +55,7 @@ export abstract class TurnTaker extends Service {
     handles: readonly { readonly prototype: object }[],
   ) {
     super(block, requirements, options, handles)
-    assertServiceOptions(options, ['maxWaiters'])
+    assertKnownOptions(withoutParts(options), [...serviceOptionNames, 'maxWaiters'])
     const { store, world, keeper } = this
     const maxWaiters = wholeNumber('maxWaiters', options.maxWaiters ?? turnDefaults.maxWaiters, 0, 1_000_000)
     this.#queue = new LockQueue({ store, world, keeper, maxWaiters })

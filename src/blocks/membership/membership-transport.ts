@@ -2,7 +2,7 @@ import { isLoopback, parseHostPort } from '../../core/contracts/address.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { Datagrams, DatagramSocket, Random } from '../../core/contracts/world.ts'
 import { type DatagramSeal, OpenDatagrams, SealedDatagrams } from './datagram-seal.ts'
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 
 /** Carries messages between members. It may lose, duplicate or reorder them. */
 export interface MembershipTransport {
@@ -54,7 +54,7 @@ export async function openDatagramTransport(
   { datagrams, random }: { readonly datagrams: Datagrams; readonly random: Random },
   options: DatagramTransportOptions,
 ): Promise<MembershipTransport> {
-  checkOptionNames(options, ['listen', 'advertise', 'group', 'secret', 'isInsecure'])
+  assertKnownOptions(options, ['listen', 'advertise', 'group', 'secret', 'isInsecure'])
   const seal = createSeal(random, options)
   const socket = await datagrams.bind(options.listen)
   return new DatagramTransport(socket, seal, options.advertise)

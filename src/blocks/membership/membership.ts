@@ -17,7 +17,7 @@ import type {
 import { checkDegraded, checkMemberAddress, checkTags } from '../../protocols/membership/validate-options.ts'
 import { ChangeFeed } from './change-feed.ts'
 import type { MembershipTransport } from './membership-transport.ts'
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 
 /** The dependencies of a {@link Membership}. */
 export interface MembershipDependencies {
@@ -105,7 +105,7 @@ export class Membership {
    * Starts a group of one; call {@link join} to find others. Throws `invalid-argument` for invalid options.
    */
   constructor({ world, transport }: MembershipDependencies, options: MembershipOptions) {
-    checkOptionNames(options, [
+    assertKnownOptions(options, [
       'id',
       'tags',
       'probeInterval',
@@ -184,7 +184,7 @@ export class Membership {
    * gets a `resync` with the full list.
    */
   changes(options: { readonly signal?: AbortSignal } = {}): AsyncIterableIterator<MembershipChange> {
-    checkOptionNames(options, ['signal'])
+    assertKnownOptions(options, ['signal'])
     return this.#feed.read(options.signal)
   }
 
@@ -196,7 +196,7 @@ export class Membership {
    * and closes if an older live process has the same `id`.
    */
   async join(addresses: readonly string[], options: WaitOptions = {}): Promise<void> {
-    checkOptionNames(options, ['timeout', 'signal'])
+    assertKnownOptions(options, ['timeout', 'signal'])
     const { timeout = waitMsDefault, signal } = options
     this.#assertOpen()
     if (typeof addresses === 'string') throw invalidArgument('addresses', addresses, 'a list')

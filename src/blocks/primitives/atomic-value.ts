@@ -5,7 +5,7 @@ import { AlthingError, isAlthingError, refusal } from '../../core/contracts/erro
 import type { KeyValue, Operation, ReadOptions, Store } from '../../core/contracts/store.ts'
 import { type Codec, jsonCodec } from '../../core/store/codecs.ts'
 import { compareAndWrite, type WriteOptions } from '../../core/block/compare-and-write.ts'
-import { callOptions, checkOptionNames, readNames, writeNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions, callOptions, readNames, writeNames } from '../../core/contracts/known-options.ts'
 
 /**
  * A validator that implements Standard Schema 1 (https://standardschema.dev), such as Zod, Valibot or
@@ -162,7 +162,7 @@ export class AtomicValue<T> {
    * value cannot be decoded or validated.
    */
   async *changes(options: { readonly signal?: AbortSignal } = {}): AsyncIterable<AtomicState<T> | undefined> {
-    checkOptionNames(options, ['signal'])
+    assertKnownOptions(options, ['signal'])
     for await (const kv of this.#context.follow((found) => ({ found }), options.signal)) {
       const { found } = kv
       yield found === undefined ? undefined : { value: await this.#read(found), revision: found.modRevision }

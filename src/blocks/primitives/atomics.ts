@@ -2,7 +2,7 @@ import type { Requirements } from '../../core/block/guarantees.ts'
 import { keySegment } from '../../core/block/names.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import { type AtomicOptions, AtomicValue } from './atomic-value.ts'
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 
 /** The engine guarantees that atomic values need. */
 export const atomicRequirements: Requirements = {
@@ -26,7 +26,7 @@ export class Atomics extends Service {
    * ```
    */
   value<T = unknown>(name: string, options: AtomicOptions<T> = {}): AtomicValue<T> {
-    checkOptionNames(options, ['codec', 'schema'])
+    assertKnownOptions(options, ['codec', 'schema'])
     const key = `/althing/atomics/${keySegment('name', name)}`
     return new AtomicValue<T>(
       {

@@ -9,7 +9,7 @@ import { keySegment, leaseTtlMs } from '../../core/block/names.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import { type WaitOptions, waitLimit } from '../../core/block/call-limit.ts'
 import { Gathering, type Passage } from './gathering.ts'
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 
 /** The engine guarantees that barriers need. */
 export const barrierRequirements: Requirements = {
@@ -89,7 +89,7 @@ export class Barriers extends Service {
   async enter(name: string, options: BarrierOptions): Promise<DoubleBarrier> {
     const { passage, gathering, lease } = await this.#gather(name, true, options)
     const leave = async (wait: WaitOptions = {}): Promise<void> => {
-      checkOptionNames(wait, ['waitTimeout', 'signal'])
+      assertKnownOptions(wait, ['waitTimeout', 'signal'])
       this.held.delete(stay)
       const limit = waitLimit(this.world, `leaving barrier "${name}"`, wait, this.closing)
       try {
@@ -118,7 +118,7 @@ export class Barriers extends Service {
     isDouble: boolean,
     options: BarrierOptions,
   ): Promise<{ readonly passage: Passage; readonly gathering: Gathering; readonly lease: KeptLease }> {
-    checkOptionNames(options, ['parties', 'ttl', 'waitTimeout', 'signal'])
+    assertKnownOptions(options, ['parties', 'ttl', 'waitTimeout', 'signal'])
     const parties = wholeNumber('parties', options.parties, 1, partiesMax)
     const ttlMs = leaseTtlMs('ttl', options.ttl ?? barrierDefaults.ttl)
     const what = `barrier "${name}"`

@@ -9,7 +9,7 @@ import type { Requirements } from '../../core/block/guarantees.ts'
 import { keySegment } from '../../core/block/names.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import { compareAndWrite, type WriteOptions } from '../../core/block/compare-and-write.ts'
-import { callOptions, checkOptionNames, readNames, writeNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions, callOptions, readNames, writeNames } from '../../core/contracts/known-options.ts'
 
 /** The engine guarantees that counters need. */
 export const counterRequirements: Requirements = {
@@ -124,7 +124,7 @@ export class Counters extends Service {
    * skips to the latest.
    */
   changes(name: string, options: { readonly signal?: AbortSignal } = {}): AsyncIterable<bigint> {
-    checkOptionNames(options, ['signal'])
+    assertKnownOptions(options, ['signal'])
     return this.follow(counterKey(name), valueOf, options.signal)
   }
 

@@ -16,7 +16,7 @@ import {
   type WriteOptions,
 } from '../../core/block/compare-and-write.ts'
 import { type WaitOptions, waitLimit } from '../../core/block/call-limit.ts'
-import { callOptions, checkOptionNames, readNames, writeNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions, callOptions, readNames, writeNames } from '../../core/contracts/known-options.ts'
 
 /** The engine guarantees that latches need. */
 export const latchRequirements: Requirements = {
@@ -126,7 +126,7 @@ export class Latches extends Service {
    * @throws `not-found` if the latch is missing or gets deleted; also `timeout`, `aborted` or `closed`.
    */
   async wait(name: string, options: WaitOptions = {}): Promise<void> {
-    checkOptionNames(options, ['waitTimeout', 'signal'])
+    assertKnownOptions(options, ['waitTimeout', 'signal'])
     const limit = waitLimit(this.world, `the wait for latch "${name}"`, options, this.closing)
     try {
       limit.throwIfEnded()
@@ -144,7 +144,7 @@ export class Latches extends Service {
     name: string,
     options: { readonly signal?: AbortSignal } = {},
   ): AsyncIterable<LatchState | undefined> {
-    checkOptionNames(options, ['signal'])
+    assertKnownOptions(options, ['signal'])
     const read = (kv: KeyValue | undefined) => (kv === undefined ? undefined : decode(kv))
     return this.follow(latchKey(name), read, options.signal)
   }

@@ -33,7 +33,7 @@ import {
 } from './job-record.ts'
 import type { QueueLink } from './queue-link.ts'
 import type { QueueSettings } from './queue-settings.ts'
-import { callOptions } from '../../core/contracts/call-options.ts'
+import { callOptions } from '../../core/contracts/known-options.ts'
 
 /** A job as its handler receives it. */
 export interface Delivery<Payload = unknown> {

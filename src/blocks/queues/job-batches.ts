@@ -6,7 +6,7 @@ import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
 import { withinScope } from '../../core/block/call-scope.ts'
 import { inHandlerContext } from '../../core/block/handler-context.ts'
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
@@ -80,7 +80,7 @@ export class JobBatches<Payload> {
   /** Throws `invalid-argument`. */
   constructor(world: World, handler: BatchHandler<Payload>, options: JobBatchOptions) {
     if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
-    checkOptionNames(options, ['size', 'wait', 'concurrency', 'timeout', 'replace'])
+    assertKnownOptions(options, ['size', 'wait', 'concurrency', 'timeout', 'replace'])
     const { size, wait, concurrency, timeout } = withDefaults({ size: 100, wait: 0, concurrency: 1 }, options)
     this.#world = world
     this.#handler = inHandlerContext(world, handler)

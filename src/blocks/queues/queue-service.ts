@@ -16,7 +16,7 @@ import { statedSettings } from './queue-settings.ts'
 import { repeatDeclarer } from './repeat-declarer.ts'
 import { JobWorker } from './worker.ts'
 import { interrupt } from '../../core/block/interrupt.ts'
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 
 /** The guarantees that queues require of the engine. */
 export const queueRequirements: Requirements = {
@@ -154,7 +154,7 @@ export class QueueService extends Service {
 
   /** Moves messages between a queue here and another broker, until it is closed. Resolves once both sides are connected. */
   async bridge(options: BridgeOptions): Promise<Bridge> {
-    checkOptionNames(options, ['from', 'to', 'concurrency', 'signal'])
+    assertKnownOptions(options, ['from', 'to', 'concurrency', 'signal'])
     return await this.whileOpen(options.signal, async (signal) => {
       try {
         const bridge = await openBridge({ ...options, signal, world: this.world })

@@ -6,7 +6,7 @@ import { withDefaults } from '../../core/base/with-defaults.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { QueueLimits, Rate } from '../../core/contracts/job-store.ts'
 import { type BackoffOption, patientRetries } from '../../core/retries/retry-policy.ts'
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 
 /** A rate limit over a sliding window. */
 export interface RateOption {
@@ -89,9 +89,9 @@ export function queueSettings(options: QueueSettingsOptions = {}): QueueSettings
 /** Throws `invalid-argument`. */
 export function statedSettings(options: QueueSettingsOptions): StatedSettings {
   const { concurrency, rate, perKey, attempts, backoff, keepFor, results } = options
-  checkOptionNames(perKey ?? {}, ['concurrency', 'rate'])
-  for (const each of [rate, perKey?.rate]) checkOptionNames(each, ['max', 'per'])
-  checkOptionNames(results ?? {}, ['max', 'data'])
+  assertKnownOptions(perKey ?? {}, ['concurrency', 'rate'])
+  for (const each of [rate, perKey?.rate]) if (each !== undefined) assertKnownOptions(each, ['max', 'per'])
+  assertKnownOptions(results ?? {}, ['max', 'data'])
   if (typeof results?.data !== 'boolean' && results?.data !== undefined)
     throw invalidArgument('results.data', results.data, 'true or false')
   const count = (field: string, given: number | undefined, min: number, max = maxCount) =>
@@ -146,7 +146,7 @@ export function statedLimits({ concurrency, rate, perKey }: QueueLimits): Stated
 
 /** Checked, with the defaults. Throws `invalid-argument`. */
 export function backoffFrom(options: BackoffOption = {}): BackoffRange {
-  checkOptionNames(options, ['first', 'max'])
+  assertKnownOptions(options, ['first', 'max'])
   const { first, max } = withDefaults({ first: '1s', max: '1h' }, options)
   const minMs = durationArgument('backoff.first', first)
   return { minMs, maxMs: Math.max(minMs, durationArgument('backoff.max', max)) }

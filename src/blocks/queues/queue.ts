@@ -5,7 +5,14 @@ import { checkLoss } from '../../core/contracts/check-loss.ts'
 import { inHandlerContext } from '../../core/block/handler-context.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { writeTxn, fencesOf, fenceCompare } from '../../core/contracts/fenced-txn.ts'
-import { refuseOption, replaces } from '../../core/contracts/known-options.ts'
+import {
+  assertKnownOptions,
+  callNames,
+  callOptions,
+  refuseOption,
+  replaces,
+  writeNames,
+} from '../../core/contracts/known-options.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { withDefaults } from '../../core/base/with-defaults.ts'
@@ -61,7 +68,6 @@ import {
 import { type CoStatement, coStatement } from './stored-statements.ts'
 import { missedRule } from './missed-repeats.ts'
 import type { JobHandler, JobWorker, WorkerOptions } from './worker.ts'
-import { callNames, callOptions, checkOptionNames, writeNames } from '../../core/contracts/call-options.ts'
 import { type Listing, listing, pagedListing } from '../../core/contracts/listing.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { type JobFilter, type JobSummary } from './job-finder.ts'
@@ -208,7 +214,7 @@ export class Queue<Payload = unknown, Result = unknown> {
 
   constructor(parts: QueueParts, options: QueueOptions<Payload>) {
     this.#world = parts.link.world
-    checkOptionNames(options, queueOptionNames)
+    assertKnownOptions(options, queueOptionNames)
     const { maxJobs, waitTimeout } = withDefaults({ waitTimeout: '5s' }, options)
     this.#parts = parts
     this.#options = options
@@ -363,7 +369,7 @@ export class Queue<Payload = unknown, Result = unknown> {
   }
 
   #prepared({ text, typed, marks }: Encoded, options: JobOptions, isOneOfMany = false): Addition {
-    checkOptionNames(options, jobOptionNames)
+    assertKnownOptions(options, jobOptionNames)
     const { keys, store, world } = this.#parts.link
     const atMs = world.clock.wallMs()
     const id = options.id === undefined ? this.#parts.newId() : keySegment('id', options.id)
@@ -412,7 +418,7 @@ export class Queue<Payload = unknown, Result = unknown> {
    */
   async repeat(id: string, data: Payload, options: RepeatOption & JobOptions): Promise<void> {
     this.#assertOpen()
-    checkOptionNames(options, [...repeatOptionNames, ...jobOptionNames])
+    assertKnownOptions(options, [...repeatOptionNames, ...jobOptionNames])
     const { standalone = false } = options
     if (typeof standalone !== 'boolean') throw invalidArgument('standalone', standalone, 'true or false')
     refuseOption('queue.repeat', options, 'id')
@@ -481,7 +487,7 @@ export class Queue<Payload = unknown, Result = unknown> {
   process(handler: JobHandler<Payload>, options: ProcessOptions = {}): JobWorker<Payload> {
     this.#assertOpen()
     if (typeof handler !== 'function') throw invalidArgument('handler', handler, 'a function')
-    checkOptionNames(options, ['concurrency', 'prefetch', 'timeout', 'replace'])
+    assertKnownOptions(options, ['concurrency', 'prefetch', 'timeout', 'replace'])
     const { concurrency, prefetch, timeout } = withDefaults({ concurrency: 1, prefetch: 0 }, options)
     return this.#work(inHandlerContext(this.#world, handler), {
       concurrency: wholeNumber('concurrency', concurrency, 1, 10_000),
@@ -535,7 +541,7 @@ export class Queue<Payload = unknown, Result = unknown> {
    * ```
    */
   async receive(options?: ReceiveOptions): Promise<ReceivedJob<Payload, Result> | undefined> {
-    checkOptionNames(options, ['timeout', 'signal'])
+    if (options !== undefined) assertKnownOptions(options, ['timeout', 'signal'])
     assertResident(this.#world, 'queue.receive()')
     return await this.#whileOpen(options?.signal, (signal) => {
       this.#receiver ??= new Receiver(this.#world, (handler) => this.process(handler, { prefetch: 0 }))
@@ -658,7 +664,7 @@ export class Queue<Payload = unknown, Result = unknown> {
 
   /** Resolves once the queue has no unfinished jobs. */
   async drained(options: Pick<CallOptions, 'signal'> = {}): Promise<void> {
-    checkOptionNames(options, ['signal'])
+    assertKnownOptions(options, ['signal'])
     const { link } = this.#parts
     await this.#whileOpen(options.signal, async (signal) => {
       while (!(await isEmpty(link, { signal }))) await pause(link.world, lookMs, signal, true)

@@ -8,7 +8,7 @@ import { ActiveDelivery, type ActiveJob } from './delivery.ts'
 import { reject, retryAfter } from './job-errors.ts'
 import type { JobHandler, JobWorker } from './worker.ts'
 import { interrupt } from '../../core/block/interrupt.ts'
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 
 export interface ReceiveOptions extends Pick<CallOptions, 'signal'> {
   /** How long to wait for a job before returning `undefined`. Default: no limit. */
@@ -96,7 +96,7 @@ export class Receiver<Payload> {
     const received: ReceivedJob<Payload> = Object.assign(job, {
       ack: endWith,
       nack: (reason, options = {}) => {
-        checkOptionNames(options, ['delay', 'counts'])
+        assertKnownOptions(options, ['delay', 'counts'])
         return failWith(retryAfter(options.delay, reason, { counts: options.counts }))
       },
       reject: (reason) => failWith(reject(reason)),

@@ -40,7 +40,7 @@ import { startUpkeep } from './queue-upkeep.ts'
 import { RefusalLog, refusalIn, refusalWait } from '../../core/retries/refusal-wait.ts'
 import { firstFailureHint } from '../../core/retries/retry-policy.ts'
 import { jobRetries, type JobRetryPolicy } from './job-retries.ts'
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { interrupt } from '../../core/block/interrupt.ts'
 import { currentOperation, inTraceOfFailure, noteFailure } from '../../core/contracts/tracing.ts'
 import { type CoStatement, statementsIn } from './stored-statements.ts'
@@ -215,7 +215,7 @@ export class JobWorker<Payload = unknown> {
    * cancels only the wait.
    */
   async drain(options: Pick<CallOptions, 'signal'> = {}): Promise<void> {
-    checkOptionNames(options, ['signal'])
+    assertKnownOptions(options, ['signal'])
     if (!this.#isDraining) void this.#loop.drain()
     this.#isDraining = true
     this.#options.batches?.drain()

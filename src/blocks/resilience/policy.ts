@@ -11,7 +11,6 @@ import {
   usualOptions,
 } from './policy-call.ts'
 import { parseRules, type PolicyRules, type Sharing } from './policy-rules.ts'
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
 import type { PolicyLimit } from './rate-limit.ts'
 
 /** Decides which results a policy treats as failures. */
@@ -119,7 +118,7 @@ export class Policy {
    */
   run<T>(work: Work<T>, options: RunOptions<T> = {}): Promise<T> {
     try {
-      checkOptionNames(options, runNames)
+      assertKnownOptions(options, runNames)
     } catch (error) {
       return Promise.reject(error)
     }

@@ -26,7 +26,7 @@ import type {
   PermitOptions,
   SemaphoreExplanation,
 } from './semaphore-types.ts'
-import { callOptions, checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions, callOptions } from '../../core/contracts/known-options.ts'
 import { type Listing, listing } from '../../core/contracts/listing.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 
@@ -120,7 +120,7 @@ export class SemaphoreService extends TurnTaker {
    * @throws `conflict` if the limit was changed concurrently.
    */
   async setLimit(name: string, limit: number | null, options: SetLimitOptions): Promise<LimitChange> {
-    checkOptionNames(options, ['by', 'reason'])
+    assertKnownOptions(options, ['by', 'reason'])
     this.assertOpen()
     return await this.#overview.setLimit(name, limit, options)
   }
@@ -140,7 +140,7 @@ export class SemaphoreService extends TurnTaker {
    * if there are several holders and no `token`.
    */
   async forceRelease(name: string, options: ForceReleaseOptions): Promise<ForcedPermitRelease> {
-    checkOptionNames(options, ['by', 'reason', 'token'])
+    assertKnownOptions(options, ['by', 'reason', 'token'])
     this.assertOpen()
     return await this.#overview.forceRelease(name, options)
   }
@@ -154,7 +154,7 @@ export class SemaphoreService extends TurnTaker {
   }
 
   #request(name: string, options: PermitOptions, waitTimeoutMs: number): PermitRequest {
-    checkOptionNames(options, [...turnNames, 'limit', 'permits'])
+    assertKnownOptions(options, [...turnNames, 'limit', 'permits'])
     const permits = wholeNumber('permits', options.permits ?? semaphoreDefaults.permits, 1, limitMax)
     const { limit } = options
     if (limit !== undefined) {

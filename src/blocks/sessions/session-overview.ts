@@ -5,7 +5,7 @@ import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts
 import { nameOfSegment } from '../../core/block/names.ts'
 import { ownersPrefix, SessionKeys } from './session-keys.ts'
 import type { OwnerEntry } from './session-store.ts'
-import { callOptions, checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions, callOptions } from '../../core/contracts/known-options.ts'
 import { type Listing, listing, pagedListing } from '../../core/contracts/listing.ts'
 import { didYouMean } from '../../core/contracts/no-such-name.ts'
 
@@ -70,7 +70,7 @@ export class SessionOverview {
     options?: CallOptions,
   ): Listing<ShownSession> {
     const read = async (after: string | undefined): Promise<readonly ShownSession[]> => {
-      checkOptionNames(page, ['limit', 'after'])
+      assertKnownOptions(page, ['limit', 'after'])
       options = callOptions(options)
       const { key, end } = new SessionKeys(name).owners
       const from = after === undefined ? key : `${key}${after}\u0000`

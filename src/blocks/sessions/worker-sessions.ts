@@ -32,7 +32,7 @@ import type {
   WorkerSocket,
 } from './session-types.ts'
 import { openerOf } from './traced-message.ts'
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 
 export interface WorkerSessionsParts {
   readonly store: Store
@@ -124,7 +124,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   }
 
   accept(socket: WorkerSocket, options: AcceptOptions = {}): void {
-    checkOptionNames(options, ['user', 'request'])
+    assertKnownOptions(options, ['user', 'request'])
     const { user, request } = options
     // It is compared when a client returns, and an object would never be the same.
     if (typeof user === 'object' && user !== null)
@@ -134,7 +134,7 @@ export class WorkerSessions<State> implements Sessions<State>, SessionKeeper<Sta
   }
 
   async drain(options: DrainOptions = {}): Promise<{ readonly moved: number; readonly lost: number }> {
-    checkOptionNames(options, ['over'])
+    assertKnownOptions(options, ['over'])
     const { over = overMsDefault } = options
     const overMs = durationArgument('over', over)
     this.#isDraining = true

@@ -1,6 +1,6 @@
 import { interrupt } from '../../core/block/interrupt.ts'
 import { type Listing, listing } from '../../core/contracts/listing.ts'
-import { callOptions, callNames } from '../../core/contracts/call-options.ts'
+import { callNames, callOptions } from '../../core/contracts/known-options.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { Log, TopicSettings } from '../../core/contracts/log.ts'
 import { checkTopicName } from '../../core/contracts/log-arguments.ts'

@@ -2,10 +2,9 @@ import type { Duration } from '../../core/base/duration.ts'
 import { lateModule } from '../../core/base/late-module.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
 import { checkedName, keySegment, leaseTtlMs } from '../../core/block/names.ts'
-import { checkOptionNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
-import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { relayed } from '../queues/cancelled-ids.ts'
 import type { Queue } from '../queues/queue.ts'
 import { queueRequirements, type QueueServiceOptions } from '../queues/queue-service.ts'
@@ -80,7 +79,7 @@ export class TransactionService extends WorkflowService {
     steps: Readonly<Record<string, OwnStep<Input>>> = {},
     options: WorkflowOptions = {},
   ): Workflow<Input, StepResults> {
-    checkOptionNames(options, workflowOptionNames)
+    assertKnownOptions(options, workflowOptionNames)
     checkOrder(order, steps)
     const stops = Object.entries(steps).map(([own, step]) => {
       const next = order[order.indexOf(own) + 1]

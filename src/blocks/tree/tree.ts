@@ -40,7 +40,7 @@ import type {
   WatchKind,
 } from './tree-types.ts'
 import { changesBelow, nextEvent } from './tree-watch.ts'
-import { callOptions, checkOptionNames, readNames, writeNames } from '../../core/contracts/call-options.ts'
+import { assertKnownOptions, callOptions, readNames, writeNames } from '../../core/contracts/known-options.ts'
 import { type Listing, pagedListing } from '../../core/contracts/listing.ts'
 
 /** The engine guarantees that the tree needs. */
@@ -79,7 +79,7 @@ export class Tree extends Service {
   async session(
     options: { readonly ttl?: Duration; readonly signal?: AbortSignal } = {},
   ): Promise<TreeSession> {
-    checkOptionNames(options, ['ttl', 'signal'])
+    assertKnownOptions(options, ['ttl', 'signal'])
     const { signal } = options
     const ttlMs = leaseTtlMs('ttl', options.ttl ?? treeDefaults.sessionTtl)
     this.assertOpen()
@@ -193,7 +193,7 @@ export class Tree extends Service {
     options = callOptions(options, writeNames)
     if (operations.length === 0 || operations.length > operationsMax)
       throw invalidArgument('operations', operations.length, `a list of 1 to ${operationsMax} operations`)
-    for (const operation of operations) checkOptionNames(operation, operationNames)
+    for (const operation of operations) assertKnownOptions(operation, operationNames)
     const steps = operations.map(stepOf)
     this.assertOpen()
     return await commitSteps({ store: this.store, world: this.world }, steps, options)
@@ -215,7 +215,7 @@ export class Tree extends Service {
     kind: WatchKind,
     options: { readonly after: number } & WaitOptions,
   ): Promise<TreeEvent> {
-    checkOptionNames(options, ['after', 'waitTimeout', 'signal'])
+    assertKnownOptions(options, ['after', 'waitTimeout', 'signal'])
     checkPath(path)
     if (!['data', 'exist', 'child'].includes(kind))
       throw invalidArgument('kind', kind, "'data', 'exist' or 'child'")
@@ -238,7 +238,7 @@ export class Tree extends Service {
     path: string,
     options: { readonly after?: number; readonly signal?: AbortSignal } = {},
   ): AsyncIterable<TreeChange> {
-    checkOptionNames(options, ['after', 'signal'])
+    assertKnownOptions(options, ['after', 'signal'])
     checkPath(path)
     return eachWithAnySignal([options.signal, this.closing], (either) =>
       changesBelow(this.store, path, options.after, either),

@@ -1,5 +1,5 @@
 import { type Duration, formatDurationMs } from '../base/duration.ts'
-import { callOptions } from '../contracts/call-options.ts'
+import { callOptions } from '../contracts/known-options.ts'
 import { refusal } from '../contracts/errors.ts'
 import type { CallOptions } from '../contracts/store.ts'
 import { WaitLimit } from '../contracts/waiting.ts'

@@ -2,7 +2,7 @@ import type { CallOptions, Compare, Operation, TxnReply, TxnRequest } from '../c
 import { endTxn, type EndWrites } from '../store/user-txn.ts'
 import type { ExclusiveHold } from './exclusive-hold.ts'
 import { type Fence, type FencedTxnRequest, fenceCompare, staleToken } from './fencing.ts'
-import { callOptions } from '../contracts/call-options.ts'
+import { callOptions } from '../contracts/known-options.ts'
 
 /** Something held under a lease and a fencing token: a lock, permits, a leadership or a cron run. */
 export interface Right {

@@ -25,6 +25,14 @@ export interface ServiceOptions {
   readonly accept?: readonly Guarantee[]
 }
 
+export const serviceOptionNames: readonly string[] = ['store', 'world', 'keeper', 'accept', 'program']
+
+/** A service's options without objects and functions. Programs give one set of such parts to all their services. */
+export function withoutParts(options: ServiceOptions): object {
+  const isSetting = (value: unknown): boolean => typeof value !== 'object' && typeof value !== 'function'
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => isSetting(value)))
+}
+
 /**
  * The base class of all blocks. A subclass passes its name and requirements to `super`, and registers a
  * cleanup function in `held` for each resource that it hands out. Its public methods are traced as

@@ -1,15 +1,59 @@
 // A misspelt option leaves its default in force, unnoticed. Its value is never shown: it may be a secret.
+import type { Duration } from '../base/duration.ts'
+import { durationArgument } from './duration-argument.ts'
 import { invalidArgument, refusal } from './errors.ts'
+import { didYouMean } from './no-such-name.ts'
+
+/** The fields of `CallOptions`, `WriteOptions` and `ReadOptions`, once {@link callOptions} has converted them. */
+export const callNames: readonly string[] = ['signal', 'timeoutMs']
+export const writeNames: readonly string[] = ['fence', ...callNames]
+export const readNames: readonly string[] = [
+  'consistency',
+  'maxStalenessMs',
+  'session',
+  'quorum',
+  'replaces',
+  ...callNames,
+]
 
 /** The subjects by code, so that one kind of warning cannot crowd out the others. */
 const warned = new Map<string, Set<string>>()
 const warningsMax = 100
 
-/** Throws `invalid-argument`. */
-export function assertKnownOptions(options: object, known: readonly string[]): void {
+/** Throws `invalid-argument` for an option that is not `known`. The message lists the `shown` names. */
+export function assertKnownOptions(options: object, known: readonly string[], shown = known): void {
   if (typeof options !== 'object' || options === null) throw invalidArgument('options', options, 'an object')
   const field = unknownIn(options, known)
-  if (field !== undefined) throw refusal('invalid-argument', textOf(field, known), { field })
+  if (field === undefined) return
+  if (field === 'fence') refuseFence(options)
+  const names = [...new Set(shown)]
+  const text = `${field} is not an option; the options are ${names.join(', ')}${didYouMean(field, names)}`
+  throw refusal('invalid-argument', text, { field })
+}
+
+/**
+ * The first line of a call that takes `CallOptions`. Checks their names, and returns them with each duration in
+ * milliseconds: `timeout` becomes `timeoutMs`, and likewise for every other `known` name that ends in `Ms`.
+ */
+export function callOptions<Options extends object | undefined>(
+  options: Options,
+  known: readonly string[] = callNames,
+): Options {
+  if (options === undefined || isKnown(options, known)) return options
+  let converted = options as Record<string, unknown>
+  const shown = known.map((name) => name.replace(/Ms$/, ''))
+  for (const name of shown) {
+    const given = converted?.[name] as Duration | undefined
+    if (given === undefined || known.includes(name)) continue
+    const msMin = name === 'timeout' ? 1 : 0
+    const isUnlimited = given === Infinity && name !== 'timeout'
+    const ms = isUnlimited ? given : Math.ceil(durationArgument(name, given, msMin))
+    const { [name]: _given, ...others } = converted
+    others[`${name}Ms`] ??= ms
+    converted = Object.setPrototypeOf(others, Object.getPrototypeOf(options))
+  }
+  assertKnownOptions(converted, known, shown)
+  return converted as Options
 }
 
 /** Reads the option `replace` of a definition. Throws `invalid-argument`. */
@@ -65,6 +109,6 @@ export function unknownIn(options: object, known: readonly string[]): string | u
   return undefined
 }
 
-function textOf(field: string, known: readonly string[]): string {
-  return `${field} is not an option; the options are ${known.join(', ')}`
+function isKnown(options: object, known: readonly string[]): boolean {
+  return typeof options === 'object' && options !== null && unknownIn(options, known) === undefined
 }

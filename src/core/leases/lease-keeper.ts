@@ -21,7 +21,7 @@ import { firstLeaseSlot, SharedSlots } from './renewal/shared-slots.ts'
 import type { Holders } from './holders/holders.ts'
 import { type KeptLease, KeptLeaseHandle, type KeptLeaseOwner } from './kept-lease.ts'
 import { lapseError, lostError, revokedError } from './loss-cause.ts'
-import { checkOptionNames } from '../contracts/call-options.ts'
+import { assertKnownOptions } from '../contracts/known-options.ts'
 import { leaseTtlMs } from '../block/names.ts'
 import type { Duration } from '../base/duration.ts'
 import { renewForThread } from './standby-renewal.ts'
@@ -80,7 +80,7 @@ export class LeaseKeeper {
   #isClosed = false
 
   constructor(store: Store, world: World, options: LeaseKeeperOptions = {}) {
-    checkOptionNames(options, ['maxStall', 'maxLeases'])
+    assertKnownOptions(options, ['maxStall', 'maxLeases'])
     this.#store = store
     this.#world = forUpkeep(world)
     this.#maxStallMs = Math.max(1, durationArgument('maxStall', options.maxStall ?? defaults.maxStall))

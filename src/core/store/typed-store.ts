@@ -1,5 +1,5 @@
 import { type Listing, pagedListing } from '../contracts/listing.ts'
-import { callOptions, checkOptionNames, readNames } from '../contracts/call-options.ts'
+import { assertKnownOptions, callOptions, readNames } from '../contracts/known-options.ts'
 import { BurstTracker, type PendingCall } from '../admission/burst-tracker.ts'
 import { withTurn } from '../block/with-turn.ts'
 import { settledWithin, untilAborted } from '../contracts/waiting.ts'
@@ -479,7 +479,7 @@ export class TypedStore<Value = unknown> {
   }
 
   async *#watch(range: KeyRange, options: WatchOptions): AsyncIterable<Change<Value>> {
-    checkOptionNames(options, ['fromRevision', 'previous', 'signal'])
+    assertKnownOptions(options, ['fromRevision', 'previous', 'signal'])
     try {
       for await (const batch of untilClosed(this.raw.watch({ ...range, ...options }))) {
         if (batch.kind === 'events') for (const event of batch.events) yield this.#change(event)

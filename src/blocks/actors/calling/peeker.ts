@@ -1,7 +1,7 @@
 import { byteStringFromText, textFromByteString, textFromBytes } from '../../../core/base/bytes.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { checkedName } from '../../../core/block/names.ts'
-import { callOptions } from '../../../core/contracts/call-options.ts'
+import { callOptions } from '../../../core/contracts/known-options.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import {

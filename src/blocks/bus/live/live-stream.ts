@@ -5,11 +5,10 @@ import { prefixRange } from '../../../core/base/bytes.ts'
 import { putJson, readKeys, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
 import { checkedName, keySegment, leaseTtlMs, randomId, shortText } from '../../../core/block/names.ts'
 import { followRun, type RunState } from '../../../core/block/run-output.ts'
-import { callNames, callOptions, checkOptionNames } from '../../../core/contracts/call-options.ts'
+import { assertKnownOptions, callNames, callOptions } from '../../../core/contracts/known-options.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { fencesOf, writeTxn } from '../../../core/contracts/fenced-txn.ts'
-import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { oneOf } from '../../../core/contracts/one-of.ts'
 import type { CallOptions, Fence, WriteOptions } from '../../../core/contracts/store.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
@@ -294,7 +293,7 @@ export class LiveStream<Chunk = string> {
   /** A route handler that was bound to `sse` gets the framework's `next` in place of options. */
   #encoderOf(options: (LiveResponseOptions & WithOwnEncoder) | undefined): LiveEncoder | undefined {
     if (options?.[ownEncoder] !== undefined) return options[ownEncoder]
-    if (typeof options === 'object') checkOptionNames(options, ['format'])
+    if (typeof options === 'object') assertKnownOptions(options, ['format'])
     const format = oneOf('format', options?.format ?? 'events', ['events', 'ai'])
     return format === 'ai' ? new UiMessageEncoder(this.name) : undefined
   }

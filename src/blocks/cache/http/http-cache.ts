@@ -1,4 +1,4 @@
-import { checkOptionNames } from '../../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { withDefaults } from '../../../core/base/with-defaults.ts'
@@ -54,7 +54,7 @@ export interface HttpCache {
 export function createHttpCache(given: HttpCacheOptions): HttpCache {
   const options = withDefaults(httpCacheDefaults, given)
   const { world, cache } = options
-  checkOptionNames(options, [...Object.keys(httpCacheDefaults), 'world', 'cache'])
+  assertKnownOptions(options, [...Object.keys(httpCacheDefaults), 'world', 'cache'])
   const maxBytes = wholeNumber('maxBytes', options.maxBytes, 1, Number.MAX_SAFE_INTEGER)
   const pages = new PageCache(
     world,

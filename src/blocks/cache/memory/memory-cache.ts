@@ -1,5 +1,5 @@
 import type { Duration } from '../../../core/base/duration.ts'
-import { checkOptionNames } from '../../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { type Defaulted, withDefaults } from '../../../core/base/with-defaults.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
@@ -122,7 +122,7 @@ class SlottedCache<V> implements MemoryCache<V> {
   readonly #stats = { hits: 0, misses: 0, sets: 0, evicted: 0, expired: 0, idle: 0, replaced: 0, deleted: 0 }
 
   constructor(options: MemoryCacheOptions<V>) {
-    checkOptionNames(options, [...Object.keys(memoryCacheDefaults), 'world', 'weigh', 'onEvict'])
+    assertKnownOptions(options, [...Object.keys(memoryCacheDefaults), 'world', 'weigh', 'onEvict'])
     this.#options = withDefaults(memoryCacheDefaults, options)
     checkOptions(this.#options)
     this.#ttlMs = lifetimeMs('ttl', this.#options.ttl)
@@ -166,7 +166,7 @@ class SlottedCache<V> implements MemoryCache<V> {
   }
 
   set(key: string, value: V, options: EntryOptions = {}): void {
-    checkOptionNames(options, entryOptionNames)
+    assertKnownOptions(options, entryOptionNames)
     const ttlMs = options.ttl === undefined ? this.#ttlMs : lifetimeMs('ttl', options.ttl)
     const idleMs = options.idle === undefined ? this.#idleMs : lifetimeMs('idle', options.idle)
     const weighed = options.weight ?? this.#options.weigh?.(value, key) ?? 1

@@ -1,4 +1,4 @@
-import { checkOptionNames } from '../../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { createDeferred } from '../../../core/base/deferred.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
@@ -170,7 +170,7 @@ export class ReplicatedCache<V, Read = V> {
 
   /** Use {@link openReplicatedCache}. */
   constructor({ world, members }: ReplicatedCacheDependencies, options: ReplicatedCacheOptions<V>) {
-    checkOptionNames(options, optionNames)
+    assertKnownOptions(options, optionNames)
     const { name, resolve = 'last-writer', listen = loopbackAddress, secret } = options
     if (typeof resolve !== 'function' && resolve !== 'last-writer' && resolve !== 'siblings')
       throw invalidArgument(
@@ -273,7 +273,7 @@ export class ReplicatedCache<V, Read = V> {
     key: string,
     options: { readonly timeout?: Duration; readonly signal?: AbortSignal } = {},
   ): Promise<Read | undefined> {
-    checkOptionNames(options, ['timeout', 'signal'])
+    assertKnownOptions(options, ['timeout', 'signal'])
     const { timeout = 1_000, signal } = options
     const timeoutMs = durationArgument('timeout', timeout)
     this.#assertOpen()

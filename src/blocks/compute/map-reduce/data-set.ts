@@ -7,7 +7,7 @@ import { copyItems } from './column.ts'
 import type { Key } from './job-definition.ts'
 import { checkInput, type JobInput } from './job-input.ts'
 import { JobRun, type JobRunParts, type MapReduceOptions } from './job-run.ts'
-import { checkOptionNames } from '../../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 
 /** The result of a map-reduce job. It stays on the workers until it is closed, and can be the input of further jobs. Lost parts are computed again. */
 export class DataSet<K extends Key = string, Value = unknown> {
@@ -52,7 +52,7 @@ export class DataSet<K extends Key = string, Value = unknown> {
    * does not matter.
    */
   async *batches(options: { readonly sorted?: boolean } = {}): AsyncGenerator<[K, Value][]> {
-    checkOptionNames(options, ['sorted'])
+    assertKnownOptions(options, ['sorted'])
     for await (const chunk of options?.sorted === false ? this.#run.chunks() : this.#run.pairs()) {
       const values = copyItems(chunk.values, [])
       yield copyItems(chunk.keys, []).map((key, at) => [key as K, values[at] as Value])

@@ -7,7 +7,7 @@ import { splitFiles } from './lines.ts'
 import { snapshot } from '../../../core/base/snapshot.ts'
 import { type Split, withFormat } from './step.ts'
 import { splitBlocks, storedBlocks, type StoredSplit } from './stored-files.ts'
-import { checkOptionNames } from '../../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 
 /**
  * The input of a job: `files` that all workers see at the same path, `stored` paths in `althing.files`, or an
@@ -30,7 +30,7 @@ export function checkInput(input: JobInput): void {
   const isObject = typeof input === 'object' && input !== null
   if (isObject && (Symbol.iterator in input || Symbol.asyncIterator in input)) return
   if (isObject && !('files' in input && 'stored' in input)) {
-    checkOptionNames(input, ['files', 'stored', ...formatOptions])
+    assertKnownOptions(input, ['files', 'stored', ...formatOptions])
     const paths = 'stored' in input ? input.stored : input.files
     if ([paths].flat().every((path) => typeof path === 'string')) return void checkedFormat(input)
   }

@@ -33,7 +33,6 @@ import { Attempt, type AttemptParts } from './attempt.ts'
 import { graceMs, type Machine, type MachineOptions } from './machine.ts'
 import { RefusalLog } from '../../../core/retries/refusal-wait.ts'
 import { interrupt } from '../../../core/block/interrupt.ts'
-import { checkOptionNames } from '../../../core/contracts/call-options.ts'
 import { warningIfSlow } from '../../../core/block/slow-close.ts'
 import { version } from '../../../core/base/version.ts'
 
@@ -135,7 +134,7 @@ export class ComputeWorker {
 
   /** Takes no more tasks, lets its tasks finish, hands its services over, and closes. The signal ends only the wait. */
   async drain(options: { readonly signal?: AbortSignal } = {}): Promise<void> {
-    checkOptionNames(options, ['signal'])
+    assertKnownOptions(options, ['signal'])
     await untilAborted(this.#drain(), options.signal)
   }
 

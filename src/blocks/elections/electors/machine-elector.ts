@@ -22,7 +22,7 @@ import {
 } from './elector-types.ts'
 import { MachineTerm } from './machine-term.ts'
 import type { SavedState } from './saved-state.ts'
-import { checkOptionNames } from '../../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 
 interface Addressed {
   readonly from: number
@@ -97,7 +97,7 @@ export class MachineElector<Message extends Addressed> implements Elector {
   }
 
   async campaign(options: { readonly signal?: AbortSignal } = {}): Promise<ElectedTerm> {
-    checkOptionNames(options, ['signal'])
+    assertKnownOptions(options, ['signal'])
     const { signal } = options
     if (signal?.aborted === true) throw abortedError(signal)
     if (this.#end !== undefined) throw this.#end
@@ -119,7 +119,7 @@ export class MachineElector<Message extends Addressed> implements Elector {
   }
 
   observe(options: { readonly signal?: AbortSignal } = {}): AsyncIterable<ElectorLeader | undefined> {
-    checkOptionNames(options, ['signal'])
+    assertKnownOptions(options, ['signal'])
     return eachWithAnySignal([options.signal, this.#ended.signal], (over) => {
       const seen = new Conflated<ElectorLeader | undefined>()
       const stop = this.#leaders.subscribe((leader) => seen.set(leader))

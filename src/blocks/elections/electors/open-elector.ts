@@ -19,7 +19,7 @@ import { type Elector, electorAlgorithms } from './elector-types.ts'
 import { LockElector, type LockElectorOptions } from './lock-elector.ts'
 import { MachineElector } from './machine-elector.ts'
 import { SavedState } from './saved-state.ts'
-import { checkOptionNames } from '../../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 
 export interface MemberElectorOptions {
   /** The election algorithm. All members must use the same one. */
@@ -76,7 +76,7 @@ export async function openElector(options: ElectorOptions): Promise<Elector> {
     throw invalidArgument('algorithm', options.algorithm, `one of: ${electorAlgorithms.join(', ')}`)
   if (options.algorithm === 'lock') return new LockElector(options)
   const { world, id, members, folder, secret } = options
-  checkOptionNames(options, optionNames)
+  assertKnownOptions(options, optionNames)
   keySegment('election', options.election)
   if (members.length < 1 || members.length > 100)
     throw invalidArgument('members', members.length, '1 to 100 members')

@@ -2,10 +2,9 @@ import { unlessTruncated } from '../../../core/contracts/truncated-upload.ts'
 import { decorated } from '../../../core/base/decorated.ts'
 import type { BlobInfo, BlobList, Blobs, ListBlobsOptions } from '../../../core/contracts/blobs.ts'
 import { type Listing, pagedListing } from '../../../core/contracts/listing.ts'
-import { callOptions, callNames } from '../../../core/contracts/call-options.ts'
+import { callNames, callOptions, refuseFence } from '../../../core/contracts/known-options.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import { fileBlobsPrefix } from '../../../core/contracts/file-marks.ts'
-import { refuseFence } from '../../../core/contracts/known-options.ts'
 import { makeSendable } from '../sendable-body.ts'
 
 /** The result of `openBlobs`. */

@@ -20,7 +20,7 @@ import { ServerCertificates } from './server-certificates.ts'
 import { sharedPort } from '../../../world/listen-options.ts'
 import { listenFailure } from '../../../world/system-errors.ts'
 import { NodeTimers } from '../../../world/timers.ts'
-import { checkOptionNames } from '../../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 
@@ -66,7 +66,7 @@ export class NodeHttpProxyHost implements HttpProxyHost {
 
 /** Throws `invalid-argument`. */
 function boundsOf(given: Omit<HttpProxyOptions, 'address' | 'tls'>) {
-  checkOptionNames(given, Object.keys(httpProxyDefaults))
+  assertKnownOptions(given, Object.keys(httpProxyDefaults))
   const limits = withDefaults(httpProxyDefaults, given)
   const { connectTimeout, replyTimeout, bodyTimeout, requestTimeout, ...sizes } = limits
   for (const [name, size] of Object.entries(sizes))

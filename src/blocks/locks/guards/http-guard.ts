@@ -1,5 +1,5 @@
 import { AlthingError, invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
-import { checkOptionNames } from '../../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { FenceStamp } from '../../../core/block/fencing.ts'
 import { admit, type FenceState, initialFenceState } from './fence-state.ts'
@@ -36,7 +36,7 @@ export class ProcessFenceMemory implements FenceMemory {
    * resources fail with `overloaded`.
    */
   constructor(options: { readonly maxResources?: number } = {}) {
-    checkOptionNames(options, ['maxResources'])
+    assertKnownOptions(options, ['maxResources'])
     this.#maxResources = wholeNumber('maxResources', options.maxResources ?? 100_000, 1, 10_000_000)
   }
 

@@ -19,7 +19,6 @@ import { ClientThrottle } from './client-throttle.ts'
 import { bodyOf, fieldsOf, isRepeatable, pathOf } from './request-form.ts'
 import type { CallAnswer, CallInput, ServiceApi } from './service-api.ts'
 import { isDescriptorShortage } from '../../../core/base/descriptor-shortage.ts'
-import { checkOptionNames } from '../../../core/contracts/call-options.ts'
 import { busyStatuses } from '../../../core/retries/http-failure.ts'
 
 export interface CallOptions {
@@ -147,7 +146,7 @@ export class ServiceClient<Api extends object = ServiceApi> {
       ...options
     }: Pick<CallOptions, 'signal' | 'key'> & { readonly once?: boolean; readonly route?: string } = {},
   ): Promise<T> {
-    checkOptionNames(options, runOptions)
+    assertKnownOptions(options, runOptions)
     const { clock } = this.#parts.world
     // A key picks one instance, whose load says nothing about the others.
     const throttle = key === undefined ? this.#throttle : undefined

@@ -10,7 +10,7 @@ import {
   traceOperation,
 } from '../../../core/contracts/tracing.ts'
 import { counted } from '../../../core/contracts/work-meter.ts'
-import { checkOptionNames } from '../../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 
 export interface SpanDetails {
   /** Attributes to record on the span. */
@@ -28,7 +28,7 @@ export interface SpanDetails {
  * ```
  */
 export function trace<T>(name: string, work: () => T, details?: SpanDetails): T {
-  if (details) checkOptionNames(details, ['attributes'])
+  if (details) assertKnownOptions(details, ['attributes'])
   const isSampled = currentOperation() === undefined && samples()
   if (!isSampled && !isTraced()) return work()
   const traced = (): T => traceOperation({ name, isSampled, attributes: details?.attributes ?? {} }, work)

@@ -1,5 +1,5 @@
 import { type Listing, pagedListing } from '../../../core/contracts/listing.ts'
-import { callOptions, callNames } from '../../../core/contracts/call-options.ts'
+import { callNames, callOptions } from '../../../core/contracts/known-options.ts'
 import type { ByteString } from '../../../core/base/bytes.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'

@@ -1,7 +1,6 @@
-import { checkOptionNames } from '../../../core/contracts/call-options.ts'
+import { assertKnownOptions, refuseOption } from '../../../core/contracts/known-options.ts'
 import type { Duration } from '../../../core/base/duration.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
-import { refuseOption } from '../../../core/contracts/known-options.ts'
 import type { SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
 import { digestOf } from '../../../core/block/digest.ts'
 import { checkedKey } from '../../../core/block/idempotency-key.ts'
@@ -55,7 +54,7 @@ export class Inbox<Connection> {
     handle: (connection: Connection) => unknown,
     options: SqlTransactionSettings & { readonly transaction?: unknown } = {},
   ): Promise<boolean> {
-    checkOptionNames(options, ['transaction', 'isolation', 'signal'])
+    assertKnownOptions(options, ['transaction', 'isolation', 'signal'])
     const { transaction, ...settings } = options
     const table = transaction === undefined ? this.#table : this.#qualified
     const row = { id: digestOf([this.#consumer, checkedKey('id', id)]), due_ms: table.inMs(this.#keepMs) }

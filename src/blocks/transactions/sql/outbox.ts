@@ -2,7 +2,7 @@ import { textFromBytes } from '../../../core/base/bytes.ts'
 import { boundedJson } from '../../../core/messages/bounded-json.ts'
 import { valueDialects } from '../../../core/contracts/values.ts'
 import { type Listing, pagedListing } from '../../../core/contracts/listing.ts'
-import { checkOptionNames } from '../../../core/contracts/call-options.ts'
+import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import type { SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
@@ -57,7 +57,7 @@ export class Outbox<Connection> {
     const table = this.#table
     const connection = table.joined(transaction, 'connection')
     const { topic, key, data } = content
-    checkOptionNames(content, contentNames)
+    assertKnownOptions(content, contentNames)
     const id = randomId(table.world, 16)
     const lane = key === undefined ? id : digestOf(checkedName('key', key))
     const message: OutboxMessage = {

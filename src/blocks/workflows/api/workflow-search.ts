@@ -1,6 +1,6 @@
 import type { Duration } from '../../../core/base/duration.ts'
 import { checkedName, shortText } from '../../../core/block/names.ts'
-import { callOptions } from '../../../core/contracts/call-options.ts'
+import { callOptions } from '../../../core/contracts/known-options.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { checkOneOf } from '../../../core/contracts/log-arguments.ts'

@@ -1,10 +1,9 @@
 import { isAbsent } from '../../../core/block/key-operations.ts'
 import type { Requirements } from '../../../core/block/guarantees.ts'
 import { Service } from '../../../core/block/service.ts'
-import { callNames, callOptions, checkOptionNames } from '../../../core/contracts/call-options.ts'
+import { assertKnownOptions, callNames, callOptions } from '../../../core/contracts/known-options.ts'
 import { checkLoss } from '../../../core/contracts/check-loss.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
-import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import { type Listing, pagedListing } from '../../../core/contracts/listing.ts'
 import type { CallOptions, Compare } from '../../../core/contracts/store.ts'
 import { untilAborted } from '../../../core/contracts/waiting.ts'
@@ -215,7 +214,7 @@ export abstract class WorkflowService extends Service {
    * result this process awaits continues until it ends or has to wait.
    */
   async drain(options: Pick<CallOptions, 'signal'> = {}): Promise<void> {
-    checkOptionNames(options, ['signal'])
+    assertKnownOptions(options, ['signal'])
     await untilAborted(this[engine].driver.drain(), options.signal)
   }
 }

@@ -10,7 +10,7 @@ import {
   isAlthingError,
   refusal,
 } from '../../../core/contracts/errors.ts'
-import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
+import { assertKnownOptions, callNames, callOptions } from '../../../core/contracts/known-options.ts'
 import type { SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
 import type { CallOptions, Store, WriteOptions } from '../../../core/contracts/store.ts'
 import { abortedError } from '../../../core/contracts/waiting.ts'
@@ -43,7 +43,6 @@ import { cancel, retry, skip, terminate } from '../repair/operator-actions.ts'
 import { revivedError } from '../../../core/retries/stored-error.ts'
 import { historyOf, type WorkflowHistory } from './workflow-history.ts'
 import { sendUpdate, type UpdateParts } from '../engine/updates.ts'
-import { callNames, callOptions } from '../../../core/contracts/call-options.ts'
 import { traceWorkflow } from '../commits/workflow-trace.ts'
 import type { StartOptions, StartResult } from '../commits/start-options.ts'
 import { readPeriod, startAfter } from '../commits/periods.ts'
