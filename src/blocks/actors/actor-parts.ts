@@ -1,17 +1,12 @@
 import type { OpenHome } from '../../core/block/operation.ts'
-import type { Store } from '../../core/contracts/store.ts'
+import type { LeaseParts } from '../../core/block/store-parts.ts'
 import { beginOperation, type Operation } from '../../core/contracts/tracing.ts'
-import type { World } from '../../core/contracts/world.ts'
-import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import type { TopicService } from '../topics/topic-service.ts'
 import type { ActorKind } from './actor-kind.ts'
 
 /** What callers and hosts of one kind are made of. */
-export interface ActorParts {
-  readonly store: Store
+export interface ActorParts extends LeaseParts {
   readonly openHome?: OpenHome | undefined
-  readonly world: World
-  readonly keeper: LeaseKeeper
   readonly program: string
   readonly kind: ActorKind
   readonly topics?: (() => TopicService) | undefined

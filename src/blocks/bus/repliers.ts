@@ -3,11 +3,10 @@ import { anySignal } from '../../core/base/any-signal.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
+import type { LeaseParts } from '../../core/block/store-parts.ts'
 import { asAlthingError } from '../../core/contracts/errors.ts'
-import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
+import type { CallOptions, KeyValue } from '../../core/contracts/store.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
-import type { World } from '../../core/contracts/world.ts'
-import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { onOwnLease } from '../../core/leases/own-lease.ts'
 import { followRange } from '../../core/block/range-follower.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
@@ -27,10 +26,7 @@ interface Replier {
   readonly address?: string | undefined
 }
 
-export interface RepliersParts {
-  readonly store: Store
-  readonly world: World
-  readonly keeper: LeaseKeeper
+export interface RepliersParts extends LeaseParts {
   readonly program: string
   readonly address: string | undefined
   /** Fires when the service is closed. */

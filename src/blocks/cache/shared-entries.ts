@@ -1,9 +1,8 @@
+import type { LeaseParts } from '../../core/block/store-parts.ts'
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
-import type { WriteOptions, Compare, LeaseId, Operation, Store } from '../../core/contracts/store.ts'
-import type { World } from '../../core/contracts/world.ts'
+import type { WriteOptions, Compare, LeaseId, Operation } from '../../core/contracts/store.ts'
 import { deleteKey, writtenAt } from '../../core/block/key-operations.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
-import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import type { JobWrites } from '../queues/queue.ts'
 import { plainCodec } from '../../core/store/codecs.ts'
 import { textFromBytes, bytesFromText } from '../../core/base/bytes.ts'
@@ -44,10 +43,7 @@ export interface NewEntry {
   readonly stamp?: string | undefined
 }
 
-export interface SharedEntriesParts {
-  readonly store: Store
-  readonly world: World
-  readonly keeper: LeaseKeeper
+export interface SharedEntriesParts extends LeaseParts {
   readonly leases: EntryLeases
   /** Who loads or writes a value and dies is replaced after this time. */
   readonly claimTtlMs: number

@@ -10,10 +10,10 @@ import {
   writtenAt,
 } from '../../core/block/key-operations.ts'
 import { keySegment, nameOfSegment, randomId } from '../../core/block/names.ts'
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
-import type { World } from '../../core/contracts/world.ts'
 import { keys, membersOf } from './compute-keys.ts'
 import type { DeadRecord } from './records.ts'
 
@@ -49,7 +49,7 @@ export async function listDeadTasks(store: Store, options: DeadTaskOptions): Pro
 
 /** Acts on all failed members of a gang, since they can only start together. */
 export async function resolveDeadTask(
-  { store, world }: { readonly store: Store; readonly world: World },
+  { store, world }: StoreParts,
   name: string,
   action: 'replay' | 'drop',
   call: CallOptions | undefined,

@@ -1,12 +1,12 @@
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import { forUpkeep } from '../../core/contracts/beat.ts'
 import { detached } from '../../core/base/async-context.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import { noteFailure, reportFailure } from '../../core/contracts/background-failure.ts'
 import { AlthingError, asAlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
-import type { KeyValue, Store } from '../../core/contracts/store.ts'
+import type { KeyValue } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
-import type { World } from '../../core/contracts/world.ts'
 import { Conflated } from '../../core/block/conflated.ts'
 import { isolatedListener } from '../../core/block/isolated-listener.ts'
 import { followRange } from '../../core/block/range-follower.ts'
@@ -21,9 +21,7 @@ import { Silence } from './silence.ts'
 import type { StandardSchema } from '../../core/schemas/standard-schema.ts'
 import type { InstanceIdentity } from './staged-release.ts'
 
-export interface FollowerOptions<Values> {
-  readonly store: Store
-  readonly world: World
+export interface FollowerOptions<Values> extends StoreParts {
   readonly box: SecretBox
   readonly service: string
   readonly identity: InstanceIdentity

@@ -1,3 +1,4 @@
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import {
   limitsOf,
@@ -45,9 +46,7 @@ export interface ConfigWriteOptions extends CallOptions {
   readonly schema?: StandardSchema
 }
 
-export interface WriterParts {
-  readonly store: Store
-  readonly world: World
+export interface WriterParts extends StoreParts {
   readonly box: SecretBox
   /** Versions kept, if this process states it. */
   readonly maxHistory: number | undefined

@@ -2,11 +2,10 @@ import { detached } from '../../core/base/async-context.ts'
 import { bytesFromText, type ByteString } from '../../core/base/bytes.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { objectFromBytes } from '../../core/base/json-bytes.ts'
-import type { KeyValue, Store } from '../../core/contracts/store.ts'
+import type { LeaseParts } from '../../core/block/store-parts.ts'
+import type { KeyValue } from '../../core/contracts/store.ts'
 import { pause, untilAborted } from '../../core/contracts/waiting.ts'
-import type { World } from '../../core/contracts/world.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
-import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { onOwnLease } from '../../core/leases/own-lease.ts'
 import { randomId } from '../../core/block/names.ts'
 import { instanceReportKey, instancesRange, globalScope } from './config-record.ts'
@@ -21,10 +20,7 @@ const leaseTtl = '15s'
 const spreadMs = 1_000
 const retryMs = 5_000
 
-export interface ReporterOptions {
-  readonly store: Store
-  readonly world: World
-  readonly keeper: LeaseKeeper
+export interface ReporterOptions extends LeaseParts {
   readonly service: string
   readonly instance: string
 }

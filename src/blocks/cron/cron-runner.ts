@@ -1,15 +1,14 @@
 import { outlastingTtlMs } from '../../core/block/outages.ts'
+import type { LeaseParts } from '../../core/block/store-parts.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import { failureLevel } from '../../core/retries/retry-policy.ts'
 import { insist } from '../../core/block/insist.ts'
 import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { jsonBytes } from '../../core/base/json-bytes.ts'
-import type { Operation, Store, TxnReply } from '../../core/contracts/store.ts'
-import type { World } from '../../core/contracts/world.ts'
+import type { Operation, TxnReply } from '../../core/contracts/store.ts'
 import { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
 import type { Fence } from '../../core/block/fencing.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
-import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { runKey } from './cron-keys.ts'
 import { perform, type PerformOptions } from './cron-run.ts'
 import type { CronActive, CronDefinition, CronRun } from './cron-types.ts'
@@ -22,10 +21,7 @@ import { withAnySignal } from '../../core/base/any-signal.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import type { CronEnd } from './cron-state.ts'
 
-export interface RunnerOptions {
-  readonly store: Store
-  readonly world: World
-  readonly keeper: LeaseKeeper
+export interface RunnerOptions extends LeaseParts {
   readonly instance: string
   readonly name: string
   readonly isTtlGiven: boolean

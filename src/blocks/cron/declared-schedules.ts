@@ -4,13 +4,12 @@ import { detached } from '../../core/base/async-context.ts'
 import { grouped } from '../../core/base/grouped.ts'
 import { objectFromBytes } from '../../core/base/json-bytes.ts'
 import { putJson } from '../../core/block/key-operations.ts'
+import type { LeaseParts } from '../../core/block/store-parts.ts'
 import { logStuck, type StuckWork } from '../../core/block/stuck-work.ts'
 import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { forUpkeep } from '../../core/contracts/beat.ts'
-import type { KeyValue, Store } from '../../core/contracts/store.ts'
+import type { KeyValue } from '../../core/contracts/store.ts'
 import { pause, untilAborted } from '../../core/contracts/waiting.ts'
-import type { World } from '../../core/contracts/world.ts'
-import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { onOwnLease } from '../../core/leases/own-lease.ts'
 
 export interface Definition {
@@ -51,10 +50,7 @@ export interface Schedules {
   describe(name: string): { readonly title: string; readonly list: string; readonly remove: string }
 }
 
-export interface DeclarerParts {
-  readonly store: Store
-  readonly world: World
-  readonly keeper: LeaseKeeper
+export interface DeclarerParts extends LeaseParts {
   readonly program: string
   readonly key: string
   /** From a watch. `undefined` until the store has been read. */

@@ -1,14 +1,14 @@
+import type { LeaseParts } from '../../core/block/store-parts.ts'
 import { forUpkeep } from '../../core/contracts/beat.ts'
 import type { ProcessRecord } from '../../core/base/version.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import type { ByteString } from '../../core/base/bytes.ts'
 import { objectFromBytes, jsonBytes } from '../../core/base/json-bytes.ts'
-import type { KeyValue, Store } from '../../core/contracts/store.ts'
+import type { KeyValue } from '../../core/contracts/store.ts'
 import { pause, untilAborted } from '../../core/contracts/waiting.ts'
 import type { Clock, World } from '../../core/contracts/world.ts'
 import { mixBits } from '../../core/base/mix-bits.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
-import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { onOwnLease } from '../../core/leases/own-lease.ts'
 import { clocksPrefix } from './cron-keys.ts'
 import { version } from '../../core/base/version.ts'
@@ -129,10 +129,7 @@ export class AgreedClock {
   }
 }
 
-export interface ClockBeaconOptions {
-  readonly store: Store
-  readonly world: World
-  readonly keeper: LeaseKeeper
+export interface ClockBeaconOptions extends LeaseParts {
   readonly clock: AgreedClock
   readonly key: ByteString
   readonly instance: string

@@ -1,7 +1,7 @@
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
-import type { Compare, Operation, Store } from '../../core/contracts/store.ts'
+import type { Compare, Operation } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
-import type { World } from '../../core/contracts/world.ts'
 import type { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
 import { fencedTxn } from '../../core/block/fencing.ts'
 import { changeOperations, decodeState, runKey, scheduleKey } from './cron-keys.ts'
@@ -9,9 +9,7 @@ import { CronChange, type CronEnd } from './cron-state.ts'
 import type { CronActive } from './cron-types.ts'
 import { reportDroppedRuns } from './write-change.ts'
 
-export interface RecordEndOptions {
-  readonly store: Store
-  readonly world: World
+export interface RecordEndOptions extends StoreParts {
   readonly name: string
   readonly active: CronActive
   readonly hold: ExclusiveHold

@@ -1,10 +1,10 @@
 import { anySignal } from '../../core/base/any-signal.ts'
 import type { ByteString } from '../../core/base/bytes.ts'
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
-import type { Compare, KeyValue, Operation, Store } from '../../core/contracts/store.ts'
+import type { Compare, KeyValue, Operation } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
-import type { World } from '../../core/contracts/world.ts'
 import type { Leadership } from '../elections/election-types.ts'
 import { runActiveCheck } from './active-check.ts'
 import type { CheckSpec } from './check-types.ts'
@@ -12,9 +12,7 @@ import { runHealthChecks } from './health-checker.ts'
 import { HealthTracker } from './health-tracker.ts'
 import { decodeInstanceEntry, encodeInstanceEntry, type InstanceEntry } from './instance-entry.ts'
 
-export interface CheckedInstanceOptions {
-  readonly store: Store
-  readonly world: World
+export interface CheckedInstanceOptions extends StoreParts {
   /** Its term fences what is written. */
   readonly leadership: Leadership
   readonly over: AbortSignal

@@ -1,8 +1,8 @@
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import { forUpkeep } from '../../core/contracts/beat.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
 import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
-import type { Store } from '../../core/contracts/store.ts'
-import type { Timer, World } from '../../core/contracts/world.ts'
+import type { Timer } from '../../core/contracts/world.ts'
 import { Conflated } from '../../core/block/conflated.ts'
 import type { LiveSet, LiveSetState } from './discovery-types.ts'
 import { serviceRange } from './instance-entry.ts'
@@ -10,9 +10,7 @@ import { InstanceList } from './instance-list.ts'
 import { followRange, type RangeState } from '../../core/block/range-follower.ts'
 import { isolatedListener } from '../../core/block/isolated-listener.ts'
 
-export interface LiveSetOptions {
-  readonly store: Store
-  readonly world: World
+export interface LiveSetOptions extends StoreParts {
   readonly service: string
   readonly staleAfterMs: number
   readonly onClose: () => void

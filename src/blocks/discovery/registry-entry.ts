@@ -1,18 +1,14 @@
+import type { LeaseParts } from '../../core/block/store-parts.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { KeyValue, LeaseId, Store } from '../../core/contracts/store.ts'
-import type { World } from '../../core/contracts/world.ts'
 import { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
 import { fenceCompare } from '../../core/block/fencing.ts'
 import { releaseQuietly } from '../../core/leases/release-quietly.ts'
 import { decodeInstanceEntry, instanceKey } from './instance-entry.ts'
-import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import type { SharedLeases } from './shared-leases.ts'
 import { writtenAt } from '../../core/block/key-operations.ts'
 
-export interface RegistryDependencies {
-  readonly store: Store
-  readonly world: World
-  readonly keeper: LeaseKeeper
+export interface RegistryDependencies extends LeaseParts {
   readonly service: string
   readonly id: string
   readonly leases: SharedLeases

@@ -1,13 +1,11 @@
 import { type ByteString, prefixRange } from '../../core/base/bytes.ts'
-import type { KeyValue, Store } from '../../core/contracts/store.ts'
-import type { World } from '../../core/contracts/world.ts'
+import type { StoreParts } from '../../core/block/store-parts.ts'
+import type { KeyValue } from '../../core/contracts/store.ts'
 import { followRange, type RangeState } from '../../core/block/range-follower.ts'
 import type { ServiceInstance } from './discovery-types.ts'
 import { decodeInstance, serviceOfKey, servicesPrefix } from './instance-entry.ts'
 
-export interface ServiceCatalogueOptions {
-  readonly store: Store
-  readonly world: World
+export interface ServiceCatalogueOptions extends StoreParts {
   /** Whether what the store says now is more than this process's own memory: false, for instance, on a node without a leader. Default: always. */
   readonly isConnected?: () => boolean
   readonly onChange?: () => void

@@ -1,13 +1,12 @@
 import { detached } from '../../core/base/async-context.ts'
 import { LazySignal } from '../../core/base/lazy-signal.ts'
+import type { LeaseParts } from '../../core/block/store-parts.ts'
 import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { type AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
-import type { CallOptions, Compare, LeaseId, Store } from '../../core/contracts/store.ts'
+import type { CallOptions, Compare, LeaseId } from '../../core/contracts/store.ts'
 import type { ByteString } from '../../core/base/bytes.ts'
 import { pause } from '../../core/contracts/waiting.ts'
-import type { World } from '../../core/contracts/world.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
-import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 
 /** So many keys hang on one lease, whose end deletes them in one revision; who has more gets another lease. */
 export const keysPerLeaseMax = 1_000
@@ -19,11 +18,11 @@ const retryMs = 1_000
  * the process dies they end together, as they should; what one of them leaves behind it takes away itself.
  */
 export class SharedLeases {
-  readonly #dependencies: SharedLeaseDependencies
+  readonly #dependencies: LeaseParts
   /** By ttl: the one that has room. */
   readonly #open = new Map<number, Promise<SharedLease>>()
 
-  constructor(dependencies: SharedLeaseDependencies) {
+  constructor(dependencies: LeaseParts) {
     this.#dependencies = dependencies
   }
 
@@ -50,14 +49,8 @@ export class SharedLeases {
   }
 }
 
-export interface SharedLeaseDependencies {
-  readonly store: Store
-  readonly world: World
-  readonly keeper: LeaseKeeper
-}
-
 class SharedLease {
-  readonly dependencies: SharedLeaseDependencies
+  readonly dependencies: LeaseParts
   readonly lease: KeptLease
   /** No share has left with something of its own perhaps still there. */
   isClean = true
@@ -65,7 +58,7 @@ class SharedLease {
   #taken = 0
   #isOver = false
 
-  constructor(dependencies: SharedLeaseDependencies, lease: KeptLease) {
+  constructor(dependencies: LeaseParts, lease: KeptLease) {
     this.dependencies = dependencies
     this.lease = lease
     const onLost = (): void => {

@@ -1,8 +1,7 @@
 import type { ByteString } from '../../core/base/bytes.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
-import type { Store } from '../../core/contracts/store.ts'
-import type { World } from '../../core/contracts/world.ts'
 import { followRange } from '../../core/block/range-follower.ts'
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import { type ElectionKeys, type ElectionView, electionView } from './election-view.ts'
 
 type Listener = (view: ElectionView, revision: number) => void
@@ -16,10 +15,10 @@ interface Followed {
 
 /** What the candidates of one program see of their elections: one copy of each, read and followed once, however many of them stand. */
 export class ElectionViews {
-  readonly #dependencies: { readonly store: Store; readonly world: World }
+  readonly #dependencies: StoreParts
   readonly #followed = new Map<ByteString, Followed>()
 
-  constructor(dependencies: { readonly store: Store; readonly world: World }) {
+  constructor(dependencies: StoreParts) {
     this.#dependencies = dependencies
   }
 

@@ -1,14 +1,12 @@
 import { detached } from '../../core/base/async-context.ts'
 import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
+import type { LeaseParts } from '../../core/block/store-parts.ts'
 import type { BlobBody, Blobs, PutBlobOptions } from '../../core/contracts/blobs.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { fileBlobsPrefix } from '../../core/contracts/file-marks.ts'
-import type { Store } from '../../core/contracts/store.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
-import type { World } from '../../core/contracts/world.ts'
 import { isAbsent } from '../../core/block/key-operations.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
-import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { randomId } from '../../core/block/names.ts'
 import type { Pairing } from '../../core/block/pairing.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
@@ -18,10 +16,7 @@ import { fileKeys } from './file-keys.ts'
 import { pageOf } from './store-view.ts'
 import { assertRightBlobs } from './wrong-blobs.ts'
 
-export interface BlobSpaceParts {
-  readonly store: Store
-  readonly world: World
-  readonly keeper: LeaseKeeper
+export interface BlobSpaceParts extends LeaseParts {
   readonly ttlMs: number
   readonly closing: AbortSignal
   openBlobs(): Promise<Blobs>

@@ -2,9 +2,9 @@
 // ended commits nothing. So a collector may be paused at any point, and several may run at once.
 import { bytesFromText, type KeySpan, textFromBytes } from '../../core/base/bytes.ts'
 import { grouped } from '../../core/base/grouped.ts'
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import { type KeyValue, limitsOf, type Store } from '../../core/contracts/store.ts'
-import type { World } from '../../core/contracts/world.ts'
 import { digestOf } from '../../core/block/digest.ts'
 import { isPresent, writtenAt } from '../../core/block/key-operations.ts'
 import { randomId } from '../../core/block/names.ts'
@@ -25,9 +25,7 @@ import { readKeys } from './store-view.ts'
 import { eachAtOnce, pagesOf } from './tree-walk.ts'
 import { assertRightBlobs } from './wrong-blobs.ts'
 
-export interface CollectorParts {
-  readonly store: Store
-  readonly world: World
+export interface CollectorParts extends StoreParts {
   readonly space: BlobSpace
   readonly reader: FileReader
   /** How long readers may go on with bytes that were deleted. */

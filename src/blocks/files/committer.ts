@@ -2,11 +2,11 @@ import { detached } from '../../core/base/async-context.ts'
 import { backoffMs } from '../../core/base/backoff.ts'
 import { Batcher } from '../../core/base/batcher.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import { AlthingError, asAlthingError, refusal, withOutcome } from '../../core/contracts/errors.ts'
 import { isStoreFull } from '../../core/contracts/store-reserve.ts'
-import { limitsOf, type Operation, type Store, type TxnReply } from '../../core/contracts/store.ts'
+import { limitsOf, type Operation, type TxnReply } from '../../core/contracts/store.ts'
 import { pause, untilAborted } from '../../core/contracts/waiting.ts'
-import type { World } from '../../core/contracts/world.ts'
 import { randomId } from '../../core/block/names.ts'
 import { type Batch, planBatch, type Submission, verdictOf } from './batch.ts'
 import type { BlobSpace, Upload } from './blob-space.ts'
@@ -15,9 +15,7 @@ import { fileKeys } from './file-keys.ts'
 import { encodeGarbage, encodePack } from './records.ts'
 import { type PathCache, StoreView } from './store-view.ts'
 
-export interface CommitterParts {
-  readonly store: Store
-  readonly world: World
+export interface CommitterParts extends StoreParts {
   readonly space: BlobSpace
   readonly packBytesMax: number
   readonly closing: AbortSignal

@@ -1,12 +1,11 @@
-import type { Store } from '../../core/contracts/store.ts'
-import type { World } from '../../core/contracts/world.ts'
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import { fileKeys } from './file-keys.ts'
 
 export const keepDeletedMsDefault = 600_000
 
 /** Whether some deleted contents have been kept long enough. It costs one small read. */
 export async function hasDueGarbage(
-  { store, world }: { readonly store: Store; readonly world: World },
+  { store, world }: StoreParts,
   signal: AbortSignal,
   keepDeletedMs = keepDeletedMsDefault,
 ): Promise<boolean> {

@@ -1,3 +1,4 @@
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -8,9 +9,7 @@ import type { IdWindow } from '../../protocols/snowflake/sequence.ts'
 import type { Tenure } from './tenure.ts'
 import { decodeMark, encodeRecord } from './worker-records.ts'
 
-export interface LeasedWorkerOptions {
-  readonly store: Store
-  readonly world: World
+export interface LeasedWorkerOptions extends StoreParts {
   readonly lease: KeptLease
   readonly worker: number
   readonly window: IdWindow

@@ -1,20 +1,16 @@
 import { prefixRange } from '../../core/base/bytes.ts'
+import type { LeaseParts } from '../../core/block/store-parts.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
-import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
-import type { World } from '../../core/contracts/world.ts'
+import type { CallOptions, KeyValue } from '../../core/contracts/store.ts'
 import { putJson, writtenAt } from '../../core/block/key-operations.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
-import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { releaseQuietly } from '../../core/leases/release-quietly.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import { LeasedWorker, nonceOf, revisionOfMark } from './leased-worker.ts'
 import type { Tenure, TenureRequest, TenureSource } from './tenure.ts'
 import { decodeHistory, decodeMark, holdersMax, type WorkerKeys, workerOfKey } from './worker-records.ts'
 
-export interface LeasedWorkersOptions {
-  readonly store: Store
-  readonly world: World
-  readonly keeper: LeaseKeeper
+export interface LeasedWorkersOptions extends LeaseParts {
   readonly keys: WorkerKeys
   readonly datacentre: number
   /** How many worker ids there are. */

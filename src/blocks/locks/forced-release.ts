@@ -1,8 +1,8 @@
 import { type ByteString, type KeySpan } from '../../core/base/bytes.ts'
 import { objectFromBytes, jsonBytes } from '../../core/base/json-bytes.ts'
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { KeyValue, Store } from '../../core/contracts/store.ts'
-import type { World } from '../../core/contracts/world.ts'
 import { fenceCompare } from '../../core/block/fencing.ts'
 import { shortText } from '../../core/block/names.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
@@ -47,7 +47,7 @@ export const auditKeptMs = 30 * 86_400_000
  * the right up on reading it, before the next one starts; the key of one that does not is deleted afterwards.
  */
 export async function releaseByForce<P extends Party>(
-  { store, world }: { readonly store: Store; readonly world: World },
+  { store, world }: StoreParts,
   target: ForcedName<P>,
   options: ForceReleaseOptions,
 ): Promise<ForcedRelease<P>> {

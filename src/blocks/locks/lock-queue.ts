@@ -1,3 +1,4 @@
+import type { LeaseParts } from '../../core/block/store-parts.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import {
   AlthingError,
@@ -8,16 +9,13 @@ import {
 } from '../../core/contracts/errors.ts'
 import type { ByteString } from '../../core/base/bytes.ts'
 import { flattened } from '../../core/base/flattened.ts'
-import type { Store } from '../../core/contracts/store.ts'
 import { WaitLimit, abortedError, pause, untilAborted } from '../../core/contracts/waiting.ts'
-import type { World } from '../../core/contracts/world.ts'
 import { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
 import { fenceCompare, type Fence } from '../../core/block/fencing.ts'
 import { isAbsent } from '../../core/block/key-operations.ts'
 import { ArrivalIds } from './arrival-id.ts'
 import { AwakeWaiters } from './awake-waiters.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
-import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import type { FollowedView } from './followed-view.ts'
 import type { Awaited, Line, Standing } from './line.ts'
 import { LineReads } from './line-reads.ts'
@@ -26,10 +24,7 @@ import { decodeLockEntry, encodeLockEntry, type LockEntry } from './lock-entry.t
 import { lostError } from '../../core/leases/loss-cause.ts'
 import { entryReads, Place } from './place.ts'
 
-export interface LockQueueOptions {
-  readonly store: Store
-  readonly world: World
-  readonly keeper: LeaseKeeper
+export interface LockQueueOptions extends LeaseParts {
   /** More than this many before one: `overloaded`. */
   readonly maxWaiters: number
 }

@@ -1,7 +1,7 @@
 import { anySignal } from '../../core/base/any-signal.ts'
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import type { CallOptions, Store, TxnReply, TxnRequest, Fence } from '../../core/contracts/store.ts'
-import type { World } from '../../core/contracts/world.ts'
 import { endTxn, userTxn, type EndWrites, assertSameStore } from '../../core/store/user-txn.ts'
 import type { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
 import { type FenceStamp, fenceCompare, fencedTxn, staleToken } from '../../core/block/fencing.ts'
@@ -23,10 +23,8 @@ export function namesWanted(names: readonly string[]): readonly string[] {
   throw invalidArgument('names', `${wanted.length} names`, `at most ${namesMax} different ones`)
 }
 
-export interface MultiLockParts {
-  readonly store: Store
+export interface MultiLockParts extends StoreParts {
   readonly names: readonly string[]
-  readonly world: World
   /** One for each name, on one lease. */
   readonly holds: readonly ExclusiveHold[]
   readonly entry: LockEntry

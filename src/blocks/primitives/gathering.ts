@@ -2,10 +2,10 @@ import { withAnySignal } from '../../core/base/any-signal.ts'
 import { type ByteString, type KeySpan } from '../../core/base/bytes.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { objectFromBytes, jsonBytes } from '../../core/base/json-bytes.ts'
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
-import type { Compare, KeyValue, Store } from '../../core/contracts/store.ts'
+import type { Compare, KeyValue } from '../../core/contracts/store.ts'
 import { pause, untilAborted, type WaitLimit } from '../../core/contracts/waiting.ts'
-import type { World } from '../../core/contracts/world.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import { lostError } from '../../core/leases/loss-cause.ts'
 import { randomId } from '../../core/block/names.ts'
@@ -19,9 +19,7 @@ interface PartyEntry {
   readonly index?: number
 }
 
-export interface GatheringOptions {
-  readonly store: Store
-  readonly world: World
+export interface GatheringOptions extends StoreParts {
   readonly range: KeySpan
   /** Named in errors: `barrier "start"`. */
   readonly what: string

@@ -2,12 +2,12 @@ import type { ProcessRecord } from '../../core/base/version.ts'
 import { anySignal } from '../../core/base/any-signal.ts'
 import { equalBytes, bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
-import type { Compare, KeyValue, Operation, Store, TxnReply, TxnRequest } from '../../core/contracts/store.ts'
+import type { Compare, KeyValue, Operation, TxnReply, TxnRequest } from '../../core/contracts/store.ts'
 import { limitsOf } from '../../core/contracts/store.ts'
 import { resultJson, valueDialects } from '../../core/contracts/values.ts'
 import { retry } from '../../core/contracts/waiting.ts'
-import type { World } from '../../core/contracts/world.ts'
 import type { LeaseShare, SharedLeases } from '../discovery/shared-leases.ts'
 import { type Fence, fenceCompare } from '../../core/block/fencing.ts'
 import type { EntryLeases } from '../../core/leases/entry-leases.ts'
@@ -49,9 +49,7 @@ export interface SessionPlace {
   readonly record?: { readonly entry: SessionRecord; readonly kv: KeyValue }
 }
 
-export interface SessionStoreParts {
-  readonly store: Store
-  readonly world: World
+export interface SessionStoreParts extends StoreParts {
   readonly keys: SessionKeys
   readonly owners: SharedLeases
   readonly records: EntryLeases

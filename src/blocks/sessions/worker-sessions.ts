@@ -1,3 +1,4 @@
+import type { LeaseParts } from '../../core/block/store-parts.ts'
 import { forUpkeep } from '../../core/contracts/beat.ts'
 import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { inHandlerContext } from '../../core/block/handler-context.ts'
@@ -13,10 +14,8 @@ import { pause, pollUntil, WaitLimit, untilAborted } from '../../core/contracts/
 import type { Timer, World } from '../../core/contracts/world.ts'
 import { SharedLeases } from '../discovery/shared-leases.ts'
 import { EntryLeases } from '../../core/leases/entry-leases.ts'
-import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { randomId } from '../../core/block/names.ts'
 import { followRange } from '../../core/block/range-follower.ts'
-import type { Store } from '../../core/contracts/store.ts'
 import { ClientLink } from './client-link.ts'
 import { LiveSession, type SessionKeeper } from './live-session.ts'
 import { SessionKeys, sessionIdOf } from './session-keys.ts'
@@ -34,10 +33,7 @@ import type {
 import { openerOf } from './traced-message.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 
-export interface WorkerSessionsParts {
-  readonly store: Store
-  readonly world: World
-  readonly keeper: LeaseKeeper
+export interface WorkerSessionsParts extends LeaseParts {
   readonly program: string
   readonly ttlMs: number
   /** Forgets it: it is closed. */

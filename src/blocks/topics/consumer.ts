@@ -1,5 +1,6 @@
 import { warningIfSlow } from '../../core/block/slow-close.ts'
 import { interrupt } from '../../core/block/interrupt.ts'
+import type { LeaseParts } from '../../core/block/store-parts.ts'
 import { assertKnownOptions, callNames, callOptions } from '../../core/contracts/known-options.ts'
 import { drainWithin, type ShutdownBudget } from '../../core/block/shutdown-budget.ts'
 import { detached } from '../../core/base/async-context.ts'
@@ -9,11 +10,9 @@ import { sharedAbortController } from '../../core/base/shared-abort.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { Log, TopicSettings } from '../../core/contracts/log.ts'
-import type { CallOptions, Store } from '../../core/contracts/store.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
 import { keepingAlive, pause, untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
-import type { World } from '../../core/contracts/world.ts'
-import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { Feed } from './feed.ts'
 import { GroupMember } from './group-member.ts'
 import { notOwned, type Span } from './group-offset.ts'
@@ -26,10 +25,7 @@ import type { ConsumeSettings } from './topic-options.ts'
 import type { GroupBatch, GroupMessage, SeekTarget } from './topic-types.ts'
 import type { Transactions, TransactionWork } from './transactions.ts'
 
-export interface ConsumerParts<Data> {
-  readonly store: Store
-  readonly world: World
-  readonly keeper: LeaseKeeper
+export interface ConsumerParts<Data> extends LeaseParts {
   readonly catalog: TopicCatalog
   readonly transactions: Transactions
   readonly program: string

@@ -1,9 +1,8 @@
 import { LinkedSignal } from '../../core/base/any-signal.ts'
 import { createDeferred } from '../../core/base/deferred.ts'
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import type { Log, TopicSettings } from '../../core/contracts/log.ts'
-import type { Store } from '../../core/contracts/store.ts'
 import { settledWithin } from '../../core/contracts/waiting.ts'
-import type { World } from '../../core/contracts/world.ts'
 import { isAbsent, putJson, writtenAt } from '../../core/block/key-operations.ts'
 import { untilOlderProcessesLeave } from '../../core/block/older-processes.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
@@ -23,9 +22,7 @@ import type { ConsumeSettings } from './topic-options.ts'
 import type { Transactions } from './transactions.ts'
 import { version } from '../../core/base/version.ts'
 
-export interface MemberParts<Data> {
-  readonly store: Store
-  readonly world: World
+export interface MemberParts<Data> extends StoreParts {
   readonly log: Log
   readonly catalog: TopicCatalog
   readonly topic: TopicSettings

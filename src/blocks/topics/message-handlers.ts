@@ -3,11 +3,11 @@ import { failureText } from '../../core/base/failure-text.ts'
 import { crashReason, maxCrashes } from '../../core/block/interrupted-work.ts'
 import { deleteKey, recordIn } from '../../core/block/key-operations.ts'
 import { followRange, type RangeState } from '../../core/block/range-follower.ts'
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import { commandLine } from '../../core/block/stuck-work.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
-import type { KeyValue, Store } from '../../core/contracts/store.ts'
+import type { KeyValue } from '../../core/contracts/store.ts'
 import { withinOperation } from '../../core/contracts/tracing.ts'
-import type { World } from '../../core/contracts/world.ts'
 import { unlessFailedResponse, wishFor } from '../../core/retries/judge-failure.ts'
 import { RefusalLog, refusalIn, refusalWait } from '../../core/retries/refusal-wait.ts'
 import { reject, type RetryWish } from '../../core/retries/retry-errors.ts'
@@ -22,9 +22,7 @@ import type { MessageHandler } from './topic-types.ts'
 
 type Owned = OwnedPartition<RawMessage['data']>
 
-export interface HandlerParts<Data> {
-  readonly store: Store
-  readonly world: World
+export interface HandlerParts<Data> extends StoreParts {
   readonly keys: GroupKeys
   readonly format: MessageFormat<Data>
   readonly handler: MessageHandler<Data>

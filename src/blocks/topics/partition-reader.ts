@@ -1,6 +1,7 @@
 import { detached } from '../../core/base/async-context.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { errorText } from '../../core/base/error-text.ts'
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { logUserError } from '../../core/contracts/log-user-error.ts'
 import {
@@ -11,9 +12,7 @@ import {
   type ReadReply,
   type ReadRequest,
 } from '../../core/contracts/log.ts'
-import type { Store } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
-import type { World } from '../../core/contracts/world.ts'
 import { type Anchor, type Divergence, findDivergence, hasAnchor } from './anchor.ts'
 import { keyFromBytes } from './binary-keys.ts'
 import type { Source } from './feed.ts'
@@ -22,9 +21,7 @@ import { resolveOpenTransactions } from './open-transactions.ts'
 import { throughOutages } from './outages.ts'
 import type { TopicMessage, Unreadable } from './topic-types.ts'
 
-export interface ReaderParts<Data> {
-  readonly store: Store
-  readonly world: World
+export interface ReaderParts<Data> extends StoreParts {
   readonly log: Log
   readonly format: Pick<MessageFormat<Data>, 'decode'>
   readonly of: Partition

@@ -1,8 +1,7 @@
 import { LinkedSignal } from '../../core/base/any-signal.ts'
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import type { Log, TopicSettings } from '../../core/contracts/log.ts'
-import type { Store } from '../../core/contracts/store.ts'
 import { abortedError } from '../../core/contracts/waiting.ts'
-import type { World } from '../../core/contracts/world.ts'
 import { Feed } from './feed.ts'
 import type { MessageFormat } from './message-format.ts'
 import { PartitionReader, type ReaderParts } from './partition-reader.ts'
@@ -10,9 +9,7 @@ import { allPartitions, checkedPartition, offsetOf, partitionsAt } from './posit
 import type { TopicCatalog } from './topic-catalog.ts'
 import type { TopicMessage, TopicReadOptions } from './topic-types.ts'
 
-export interface PlainReadParts<Data> {
-  readonly store: Store
-  readonly world: World
+export interface PlainReadParts<Data> extends StoreParts {
   readonly catalog: TopicCatalog
   readonly format: MessageFormat<Data>
   /** Of the service. */

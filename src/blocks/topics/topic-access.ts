@@ -1,5 +1,5 @@
-import type { CallOptions, Store } from '../../core/contracts/store.ts'
-import type { World } from '../../core/contracts/world.ts'
+import type { StoreParts } from '../../core/block/store-parts.ts'
+import type { CallOptions } from '../../core/contracts/store.ts'
 import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import type { Topic } from './topic.ts'
 import type { TopicCatalog } from './topic-catalog.ts'
@@ -7,9 +7,7 @@ import type { TopicOptions } from './topic-types.ts'
 import type { TransactionWork } from './transactions.ts'
 
 /** What event stores and change feeds use of the topic service. */
-export interface TopicAccess {
-  readonly store: Store
-  readonly world: World
+export interface TopicAccess extends StoreParts {
   readonly catalog: TopicCatalog
   /** Whether the log is the store's own, and not one that was paired with it. */
   readonly isOwnLog: boolean

@@ -2,6 +2,7 @@
 import { prefixRange } from '../../core/base/bytes.ts'
 import { putJson, readKeys } from '../../core/block/key-operations.ts'
 import { conflictFinding, mergeStated, type OptionConflict } from '../../core/block/stated-options.ts'
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import { commandLine, reportStuck } from '../../core/block/stuck-work.ts'
 import { isPermanent } from '../../core/contracts/background-failure.ts'
 import { forUpkeep } from '../../core/contracts/beat.ts'
@@ -9,9 +10,7 @@ import { refusal } from '../../core/contracts/errors.ts'
 import type { TopicSettings } from '../../core/contracts/log.ts'
 import { checkTopic } from '../../core/contracts/log-arguments.ts'
 import { refuseOwn } from '../../core/contracts/own-names.ts'
-import type { Store } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
-import type { World } from '../../core/contracts/world.ts'
 import type { OpenTopic } from './group-overview.ts'
 import { allPartitions } from './positions.ts'
 import { eventsPrefix, topicPrefix } from './topic-keys.ts'
@@ -98,7 +97,7 @@ export async function applyStated(
 
 /** Reports conflicts until `configure` has settled them, or `report` is aborted. Never rejects. */
 export async function reportConflicts(
-  reporter: { readonly store: Store; readonly world: World },
+  reporter: StoreParts,
   topic: TopicSettings,
   conflicts: readonly OptionConflict[],
   report: AbortController,

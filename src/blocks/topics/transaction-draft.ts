@@ -1,4 +1,5 @@
 import type { ByteString } from '../../core/base/bytes.ts'
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import type { NewRecord, Partition } from '../../core/contracts/log.ts'
@@ -9,7 +10,7 @@ import {
   type Operation,
   type Store,
 } from '../../core/contracts/store.ts'
-import type { Random, World } from '../../core/contracts/world.ts'
+import type { Random } from '../../core/contracts/world.ts'
 import { deleteKey, writtenAt } from '../../core/block/key-operations.ts'
 import { type Codec, plainCodec } from '../../core/store/codecs.ts'
 import { keyFrom } from '../../core/store/keys.ts'
@@ -51,9 +52,7 @@ export interface Target {
   readonly format: MessageFormat<unknown>
 }
 
-export interface DraftParts {
-  readonly store: Store
-  readonly world: World
+export interface DraftParts extends StoreParts {
   readonly random: Random
   readonly catalog: TopicCatalog
   /** Throws `invalid-argument` for what is no topic of this service. */

@@ -1,21 +1,17 @@
+import type { LeaseParts } from '../../core/block/store-parts.ts'
 import { asAlthingError, isAlthingError, withOutcome } from '../../core/contracts/errors.ts'
 import { type Log, logLimits, type NewRecord } from '../../core/contracts/log.ts'
 import { recordBytes } from '../../core/contracts/log-arguments.ts'
-import type { CallOptions, Store, TxnReply } from '../../core/contracts/store.ts'
-import type { World } from '../../core/contracts/world.ts'
+import type { CallOptions, TxnReply } from '../../core/contracts/store.ts'
 import { deleteKey, isPresent, putJson, recordIn } from '../../core/block/key-operations.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
-import type { LeaseKeeper } from '../../core/leases/lease-keeper.ts'
 import { inChunks } from '../../core/messages/in-chunks.ts'
 import { type Decision, newWriterId, writeMarkers } from './open-transactions.ts'
 import { throughOutages } from './outages.ts'
 import { writerKeys } from './topic-keys.ts'
 import type { Changes } from './transaction-draft.ts'
 
-export interface WriterParts {
-  readonly store: Store
-  readonly world: World
-  readonly keeper: LeaseKeeper
+export interface WriterParts extends LeaseParts {
   readonly log: Log
   /** Shown to operators while its transaction holds readers up. */
   readonly program: string

@@ -7,15 +7,13 @@ import { deleteKey, putJson, recordIn, writtenAt } from '../../core/block/key-op
 import { randomId } from '../../core/block/names.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import type { SharedWrites } from '../../core/block/shared-writes.ts'
+import type { StoreParts } from '../../core/block/store-parts.ts'
 import { refusal } from '../../core/contracts/errors.ts'
-import type { KeyValue, Operation, RangeRequest, Store } from '../../core/contracts/store.ts'
-import type { World } from '../../core/contracts/world.ts'
+import type { KeyValue, Operation, RangeRequest } from '../../core/contracts/store.ts'
 import { ItemHeaps, type Stored } from './item-heaps.ts'
 import type { Tree, ValueCodec } from './value-codec.ts'
 
-export interface ThreadParts {
-  readonly store: Store
-  readonly world: World
+export interface ThreadParts extends StoreParts {
   readonly writes: SharedWrites
   readonly codec: ValueCodec
   readonly root: string

@@ -1,22 +1,17 @@
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
+import type { LeaseParts } from '../../../core/block/store-parts.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
-import type { Store } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
-import type { World } from '../../../core/contracts/world.ts'
 import { insist } from '../../../core/block/insist.ts'
 import { putJson } from '../../../core/block/key-operations.ts'
 import type { KeptLease } from '../../../core/leases/kept-lease.ts'
-import type { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { keys } from '../compute-keys.ts'
 import type { JobRecord, TaskSpec } from '../records.ts'
 import type { TaskBoard } from '../task-board.ts'
 import type { StepInput, StepResult } from './step.ts'
 
-export interface PresenceParts {
-  readonly store: Store
-  readonly world: World
-  readonly keeper: LeaseKeeper
+export interface PresenceParts extends LeaseParts {
   readonly board: TaskBoard
 }
 

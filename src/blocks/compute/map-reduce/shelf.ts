@@ -1,11 +1,11 @@
+import type { StoreParts } from '../../../core/block/store-parts.ts'
 import { forUpkeep } from '../../../core/contracts/beat.ts'
 import { NodeAesGcm } from '../../../core/base/aes-gcm.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { isLoopback, parseAddress } from '../../../core/contracts/address.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
-import type { Store } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
-import type { Listener, PeerKey, World } from '../../../core/contracts/world.ts'
+import type { Listener, PeerKey } from '../../../core/contracts/world.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
 import { defaultPeerAddress } from '../../../core/peers/peer-address.ts'
@@ -15,9 +15,7 @@ import type { Machine, ShelfFile, TaskServices } from '../workers/machine.ts'
 import { OpenFiles } from './open-files.ts'
 import { addressOption, ChunkClient, serveChunks } from './shelf-link.ts'
 
-export interface ShelfOptions {
-  readonly store: Store
-  readonly world: World
+export interface ShelfOptions extends StoreParts {
   readonly machine: Pick<Machine, 'disk' | 'network'>
   readonly address: string | undefined
   readonly keptBytesMax: number

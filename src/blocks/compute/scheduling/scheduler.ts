@@ -1,16 +1,15 @@
 import { anySignal } from '../../../core/base/any-signal.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { createDeferred } from '../../../core/base/deferred.ts'
+import type { LeaseParts } from '../../../core/block/store-parts.ts'
 import { untilTickMs, forUpkeep } from '../../../core/contracts/beat.ts'
 import { loopFailed } from '../../../core/contracts/background-failure.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
-import type { LeaseId, Store } from '../../../core/contracts/store.ts'
+import type { LeaseId } from '../../../core/contracts/store.ts'
 import { pause, settledWithin } from '../../../core/contracts/waiting.ts'
-import type { World } from '../../../core/contracts/world.ts'
 import type { ExclusiveHold } from '../../../core/block/exclusive-hold.ts'
 import { fenceCompare } from '../../../core/block/fencing.ts'
 import { deleteKey, putJson } from '../../../core/block/key-operations.ts'
-import type { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
 import { nameOfSegment, randomId } from '../../../core/block/names.ts'
 import { followRange, type RangeState } from '../../../core/block/range-follower.ts'
 import { holdRole } from '../../../core/block/role.ts'
@@ -28,10 +27,7 @@ import { Stragglers } from './stragglers.ts'
 import { jobUpkeep, type Now, runUpkeep, stopping } from './upkeep.ts'
 import { addsJob } from '../../queues/queue-reserve.ts'
 
-export interface SchedulerParts {
-  readonly store: Store
-  readonly world: World
-  readonly keeper: LeaseKeeper
+export interface SchedulerParts extends LeaseParts {
   readonly ttlMs: number
   readonly score?: FitScore
 }

@@ -1,11 +1,11 @@
+import type { StoreParts } from '../../../core/block/store-parts.ts'
 import { failureLevel } from '../../../core/retries/retry-policy.ts'
 import { formatDurationMs } from '../../../core/base/duration.ts'
 import { errorText } from '../../../core/base/error-text.ts'
 import { AlthingError, isAlthingError } from '../../../core/contracts/errors.ts'
 import { logUserError } from '../../../core/contracts/log-user-error.ts'
-import type { Compare, KeyValue, Operation, Store } from '../../../core/contracts/store.ts'
+import type { Compare, KeyValue, Operation } from '../../../core/contracts/store.ts'
 import { noteFailure, currentOperation } from '../../../core/contracts/tracing.ts'
-import type { World } from '../../../core/contracts/world.ts'
 import { type Fence, fenceCompare, staleToken } from '../../../core/block/fencing.ts'
 import { nameOfSegment } from '../../../core/block/names.ts'
 import { commandLine, nameWhenSlow, stuckAfterMs } from '../../../core/block/stuck-work.ts'
@@ -20,9 +20,7 @@ import type { RunRecord, TaskFailure, TaskRecord } from '../records.ts'
 import type { Machine, TaskCall, TaskOutcome, TaskServices } from './machine.ts'
 import { type RefusalLog, refusalWait } from '../../../core/retries/refusal-wait.ts'
 
-export interface AttemptParts {
-  readonly store: Store
-  readonly world: World
+export interface AttemptParts extends StoreParts {
   readonly machine: Machine
   readonly shelf: Shelf
   readonly refusals: RefusalLog

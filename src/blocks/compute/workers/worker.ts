@@ -1,5 +1,6 @@
 import { outlastingTtlMs } from '../../../core/block/outages.ts'
 import { drainWithin, type ShutdownBudget } from '../../../core/block/shutdown-budget.ts'
+import type { LeaseParts } from '../../../core/block/store-parts.ts'
 import { untilTickMs, forUpkeep } from '../../../core/contracts/beat.ts'
 import { isPermanent } from '../../../core/contracts/background-failure.ts'
 import { assertKnownOptions, warnOfNoEffect } from '../../../core/contracts/known-options.ts'
@@ -9,13 +10,11 @@ import type { Duration } from '../../../core/base/duration.ts'
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
 import { hostOf } from '../../../core/contracts/address.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
-import type { LeaseId, Store } from '../../../core/contracts/store.ts'
+import type { LeaseId } from '../../../core/contracts/store.ts'
 import { pause, settledWithin, untilAborted } from '../../../core/contracts/waiting.ts'
-import type { World } from '../../../core/contracts/world.ts'
 import { insist } from '../../../core/block/insist.ts'
 import { putJson, recordIn } from '../../../core/block/key-operations.ts'
 import type { KeptLease } from '../../../core/leases/kept-lease.ts'
-import type { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
 import { onOwnLease } from '../../../core/leases/own-lease.ts'
 import { checkedName, leaseTtlMs, nameOfSegment, randomId } from '../../../core/block/names.ts'
 import { untilOlderProcessesLeave } from '../../../core/block/older-processes.ts'
@@ -66,10 +65,7 @@ export interface ComputeWorkerOptions extends MachineOptions {
   readonly score?: FitScore
 }
 
-export interface WorkerParts {
-  readonly store: Store
-  readonly world: World
-  readonly keeper: LeaseKeeper
+export interface WorkerParts extends LeaseParts {
   readonly program: string
   readonly machine: Machine
   files(): FileService

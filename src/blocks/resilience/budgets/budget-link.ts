@@ -4,11 +4,12 @@ import { backoffMs } from '../../../core/base/backoff.ts'
 import { putJson, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { followRange } from '../../../core/block/range-follower.ts'
+import type { StoreParts } from '../../../core/block/store-parts.ts'
 import { isPermanent, reportFailure } from '../../../core/contracts/background-failure.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
-import type { KeyValue, Store } from '../../../core/contracts/store.ts'
+import type { KeyValue } from '../../../core/contracts/store.ts'
 import { settledWithin } from '../../../core/contracts/waiting.ts'
-import type { Timer, World } from '../../../core/contracts/world.ts'
+import type { Timer } from '../../../core/contracts/world.ts'
 import type { EntryLeases } from '../../../core/leases/entry-leases.ts'
 import { budgetKey } from '../cluster/limit-buckets.ts'
 import type { Amounts } from './amounts.ts'
@@ -16,9 +17,7 @@ import { type Bounds, type BudgetRecord, fullRecord } from './budget-record.ts'
 import { BudgetShare } from './budget-share.ts'
 import type { Waiter } from './fair-queue.ts'
 
-export interface LinkParts {
-  readonly store: Store
-  readonly world: World
+export interface LinkParts extends StoreParts {
   readonly leases: EntryLeases
   readonly name: string
   readonly closing: AbortSignal

@@ -1,3 +1,4 @@
+import type { LeaseParts } from '../../../core/block/store-parts.ts'
 import { forUpkeep } from '../../../core/contracts/beat.ts'
 import { withAnySignal } from '../../../core/base/any-signal.ts'
 import { detached } from '../../../core/base/async-context.ts'
@@ -5,21 +6,16 @@ import { doubledMs } from '../../../core/base/backoff.ts'
 import { prefixRange } from '../../../core/base/bytes.ts'
 import { jsonBytes } from '../../../core/base/json-bytes.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
-import type { Operation, Store } from '../../../core/contracts/store.ts'
+import type { Operation } from '../../../core/contracts/store.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
-import type { World } from '../../../core/contracts/world.ts'
 import type { EntryLeases } from '../../../core/leases/entry-leases.ts'
 import type { KeptLease } from '../../../core/leases/kept-lease.ts'
-import type { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
 import { onOwnLease } from '../../../core/leases/own-lease.ts'
 import { followRange, type RangeState } from '../../../core/block/range-follower.ts'
 import type { BreakerListener, CircuitBreaker } from '../circuit-breaker.ts'
 import { BreakerKeys, BreakerTalk, type Caller, type Decision, type Told } from './breaker-agreement.ts'
 
-export interface SharedBreakerParts {
-  readonly store: Store
-  readonly world: World
-  readonly keeper: LeaseKeeper
+export interface SharedBreakerParts extends LeaseParts {
   readonly leases: EntryLeases
   /** Of this instance. */
   readonly id: string

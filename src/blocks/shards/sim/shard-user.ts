@@ -1,14 +1,12 @@
 import { bytesFromText, textFromBytes } from '../../../core/base/bytes.ts'
-import type { KeyValue, Operation, Store } from '../../../core/contracts/store.ts'
-import type { World } from '../../../core/contracts/world.ts'
+import type { StoreParts } from '../../../core/block/store-parts.ts'
+import type { KeyValue, Operation } from '../../../core/contracts/store.ts'
 import type { Observations } from '../../../testing/store-simulation/observations.ts'
 import type { SeededRandom } from '../../../testing/world/seeded-random.ts'
 import type { ShardConfiguration } from './shard-configuration.ts'
 
 /** What a program of the simulation gets. */
-export interface ShardUser {
-  readonly world: World
-  readonly store: Store
+export interface ShardUser extends StoreParts {
   /** Of this life of the process: never the same twice. */
   readonly name: string
   readonly random: SeededRandom

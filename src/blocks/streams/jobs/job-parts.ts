@@ -1,6 +1,5 @@
-import type { Store } from '../../../core/contracts/store.ts'
-import type { Disk, World } from '../../../core/contracts/world.ts'
-import type { LeaseKeeper } from '../../../core/leases/lease-keeper.ts'
+import type { LeaseParts } from '../../../core/block/store-parts.ts'
+import type { Disk } from '../../../core/contracts/world.ts'
 import type { TopicInternals } from '../../topics/topic-service.ts'
 import type { AnyAggregate } from '../operators/totals.ts'
 import { FolderShelf } from '../state/folder-shelf.ts'
@@ -9,10 +8,7 @@ import { StoreShelf } from '../state/store-shelf.ts'
 import { type InstanceId, instancesOf, type JobRecord } from './job-records.ts'
 
 /** The dependencies that the stream service passes to its jobs. */
-export interface JobParts {
-  readonly store: Store
-  readonly world: World
-  readonly keeper: LeaseKeeper
+export interface JobParts extends LeaseParts {
   readonly topics: TopicInternals
   readonly program: string
   /** Of the service. */

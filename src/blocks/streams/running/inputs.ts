@@ -1,7 +1,6 @@
+import type { StoreParts } from '../../../core/block/store-parts.ts'
 import type { Log, Partition } from '../../../core/contracts/log.ts'
 import { diverged } from '../../../core/block/pairing.ts'
-import type { Store } from '../../../core/contracts/store.ts'
-import type { World } from '../../../core/contracts/world.ts'
 import { bytesCodec } from '../../../core/store/codecs.ts'
 import { MessageFormat } from '../../topics/message-format.ts'
 import { PartitionReader, type ReaderParts } from '../../topics/partition-reader.ts'
@@ -10,9 +9,7 @@ import type { StreamEvent } from '../stream-event.ts'
 import { type Progress, progressAt } from './progress.ts'
 import { readShuffled } from './shuffle-format.ts'
 
-export interface InputParts {
-  readonly store: Store
-  readonly world: World
+export interface InputParts extends StoreParts {
   readonly log: Log
   readonly of: Partition
   readonly saved: InputCheckpoint

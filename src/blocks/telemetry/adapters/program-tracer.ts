@@ -1,7 +1,7 @@
 import { basename } from 'node:path'
 import type { Credentials } from '../../../cluster/access/access-control.ts'
+import type { StoreParts } from '../../../core/block/store-parts.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
-import type { Store } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { shortText } from '../../../core/block/names.ts'
 import { type PgModule, traceDrivers, tracePg } from '../tracing/database-calls.ts'
@@ -38,9 +38,7 @@ export interface TraceOptions {
   readonly pg?: PgModule
 }
 
-export interface ProgramTracerParts {
-  readonly store: Store
-  readonly world: World
+export interface ProgramTracerParts extends StoreParts {
   /** OpenTelemetry's name for the database system, such as `postgresql`. */
   readonly system: string
   /** Default for {@link TraceOptions.instance}. */

@@ -11,13 +11,13 @@
 import { type ByteString, prefixRange, textFromBytes } from '../../../core/base/bytes.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { objectFromBytes, jsonBytes } from '../../../core/base/json-bytes.ts'
+import type { StoreParts } from '../../../core/block/store-parts.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { AlthingError, isAlthingError, refusal, withOutcome } from '../../../core/contracts/errors.ts'
 import { writeTxn } from '../../../core/contracts/fenced-txn.ts'
 import type { Log, Partition } from '../../../core/contracts/log.ts'
-import type { CallOptions, KeyValue, Store, WriteOptions } from '../../../core/contracts/store.ts'
+import type { CallOptions, KeyValue, WriteOptions } from '../../../core/contracts/store.ts'
 import { pollUntil } from '../../../core/contracts/waiting.ts'
-import type { World } from '../../../core/contracts/world.ts'
 import { deleteKey, putJson, readKeys, recordIn, writtenAt } from '../../../core/block/key-operations.ts'
 import { keySegment, nameOfSegment } from '../../../core/block/names.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
@@ -33,9 +33,7 @@ import { type Append, lastVersionOf } from './event-types.ts'
 import { PointReads } from './point-reads.ts'
 import { idsRemembered, isSurelyNew, type RecentIds, withId } from './recent-ids.ts'
 
-export interface StreamParts extends Pick<TopicAccess, 'catalog' | 'isOwnLog'> {
-  readonly store: Store
-  readonly world: World
+export interface StreamParts extends Pick<TopicAccess, 'catalog' | 'isOwnLog'>, StoreParts {
   readonly topic: Topic<Append>
   /** Of all keys of this event store. */
   readonly prefix: ByteString
