@@ -1,60 +1,48 @@
-/** Bytes read as text. */
+import { isUtf8 } from 'node:buffer'
+import { asBuffer } from './bytes.ts'
+
+/** U+FFFD in each encoding, in hexadecimal. */
+const replacementBytes = { 'utf-8': 'efbfbd', 'utf-16le': 'fdff', 'utf-16be': 'fffd' }
+type Encoding = keyof typeof replacementBytes
+
 export interface DecodedText {
-  /** Without its byte-order mark. U+FFFD stands for what is wrong. */
+  /** Without its byte-order mark. U+FFFD replaces invalid bytes. */
   readonly text: string
   readonly encoding: 'UTF-8' | 'UTF-16'
-  /** Offset of the first byte that is no text in that encoding (a zero is none either); absent: all of them are. */
+  /** The offset of the first invalid character or NUL. Absent if there is none. */
   readonly wrongAt?: number
 }
 
-/**
- * Reads text as editors, spreadsheets and shells save it: UTF-8, and UTF-16 with a byte-order mark or where the bytes leave no doubt. Code pages such as Windows-1252 cannot be told from
- * each other, so they are not guessed: they are wrong UTF-8.
- */
+/** Reads UTF-8 or UTF-16. Code pages such as Windows-1252 look alike, so they count as invalid UTF-8. */
 export function decodeText(bytes: Uint8Array): DecodedText {
-  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  const mark = buffer.toString('latin1', 0, 3)
-  if (mark === '\xef\xbb\xbf') return fromUtf8(buffer, 3)
-  if (mark.startsWith('\xff\xfe')) return fromUtf16(buffer, 2, false)
-  if (mark.startsWith('\xfe\xff')) return fromUtf16(buffer, 2, true)
-  const utf8 = fromUtf8(buffer, 0)
-  return (buffer.includes(0) ? unmarkedUtf16(buffer, utf8) : undefined) ?? utf8
+  const encoding = encodingOf(bytes)
+  const text = new TextDecoder(encoding, { ignoreBOM: true }).decode(bytes)
+  const wrongAt = firstWrongByte(bytes, text, encoding)
+  return { text: text.replace(/^\uFEFF/, ''), encoding: encoding === 'utf-8' ? 'UTF-8' : 'UTF-16', wrongAt }
 }
 
-function fromUtf8(buffer: Buffer, start: number): DecodedText {
-  const text = buffer.toString('utf8', start)
-  const wrongAt = firstWrongByte(buffer, start, text)
-  return { text, encoding: 'UTF-8', wrongAt }
+function encodingOf(bytes: Uint8Array): Encoding {
+  const [first, second] = bytes
+  if (first === 0xff && second === 0xfe) return 'utf-16le'
+  if (first === 0xfe && second === 0xff) return 'utf-16be'
+  // UTF-16 without a mark begins with a Latin letter and its zero byte. But so may the output of `find -print0`.
+  if ((first === 0) === (second === 0)) return 'utf-8'
+  const wide = first === 0 ? 'utf-16be' : 'utf-16le'
+  const text = new TextDecoder(wide).decode(bytes)
+  const isText =
+    firstWrongByte(bytes, text, wide) === undefined && !/[\x01-\x08\x0e-\x1f\uFFFE\uFFFF]/.test(text)
+  return isText && (!isUtf8(bytes) || !/[^\0-\xff]/.test(text)) ? wide : 'utf-8'
 }
 
-function firstWrongByte(buffer: Buffer, start: number, text: string): number | undefined {
-  let offset = start
+function firstWrongByte(bytes: Uint8Array, text: string, encoding: Encoding): number | undefined {
+  let offset = 0
   let from = 0
   for (const { index } of text.matchAll(/[\0\uFFFD]/g)) {
-    offset += Buffer.byteLength(text.slice(from, index))
-    // A replacement character may also stand in the text itself.
-    if (buffer.toString('latin1', offset, offset + 3) !== '\xef\xbf\xbd') return offset
+    offset += Buffer.byteLength(text.slice(from, index), encoding === 'utf-8' ? 'utf8' : 'utf16le')
+    // The text itself may contain a replacement character.
+    const found = asBuffer(bytes).toString('hex', offset, offset + 3)
+    if (!found.startsWith(replacementBytes[encoding])) return offset
     from = index
   }
   return undefined
-}
-
-function fromUtf16(buffer: Buffer, start: number, isBigEndian: boolean): DecodedText {
-  // A copy, since the bytes are swapped in place.
-  const units = Buffer.from(buffer.subarray(start, buffer.length - ((buffer.length - start) % 2)))
-  const text = (isBigEndian ? units.swap16() : units).toString('utf16le')
-  const lone = text.search(/[\0\p{Surrogate}]/u)
-  const end = start + units.length
-  const wrongAt = lone >= 0 ? start + 2 * lone : end < buffer.length ? end : undefined
-  return { text: text.replace(/\p{Surrogate}/gu, '\uFFFD'), encoding: 'UTF-16', wrongAt }
-}
-
-/** Text begins with a Latin character, of which one byte is zero. Names with zero bytes between them (`find -print0`) are UTF-8 too, but then the zeros do not alternate. */
-function unmarkedUtf16(buffer: Buffer, utf8: DecodedText): DecodedText | undefined {
-  const isBigEndian = buffer[0] === 0
-  if (buffer[isBigEndian ? 1 : 0] === 0 || buffer[isBigEndian ? 0 : 1] !== 0) return undefined
-  const decoded = fromUtf16(buffer, 0, isBigEndian)
-  const isText = decoded.wrongAt === undefined && !/[\x01-\x08\x0e-\x1f\uFFFE\uFFFF]/.test(decoded.text)
-  const isCertain = utf8.text.includes('\uFFFD') || !/[^\0-\xff]/.test(decoded.text)
-  return isText && isCertain ? decoded : undefined
 }
