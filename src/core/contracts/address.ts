@@ -47,6 +47,25 @@ export function isIpAddress(host: string): boolean {
   return host.includes(':') || /^\d+(\.\d+){3}$/.test(host)
 }
 
+/** The 16 bytes of an IPv6 address without brackets or zone; `undefined` for any other text. */
+export function ipv6Bytes(host: string): Buffer | undefined {
+  if (!/^[\da-f:.]+$/i.test(host)) return undefined
+  try {
+    // A URL has only hexadecimal groups, with `::` for the longest run of zeros.
+    const [head = '', tail = ''] = new URL(`http://[${host}]`).hostname
+      .slice(1, -1)
+      .split('::')
+      .map(paddedGroups)
+    return Buffer.from(head + tail.padStart(32 - head.length, '0'), 'hex')
+  } catch {
+    return undefined
+  }
+}
+
+function paddedGroups(groups: string): string {
+  return groups.split(':').reduce((digits, group) => digits + group.padStart(4, '0'), '')
+}
+
 /** Of a `HOST:PORT` that other machines cannot reach. */
 export function isLoopback(address: string): boolean {
   return /^(127(\.\d{1,3}){3}|localhost|\[::1\]):\d{1,5}$/.test(address)

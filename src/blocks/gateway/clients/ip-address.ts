@@ -1,10 +1,18 @@
+import { ipv6Bytes } from '../../../core/contracts/address.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
+
+/** No sign, and no leading zero, which some readers take for octal. */
+const octet = String.raw`(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)`
+const ipv4Pattern = new RegExp(String.raw`^(?:${octet}\.){3}${octet}$`)
 
 /** 4 bytes for IPv4 (also when written as an IPv4-mapped IPv6 address), 16 for IPv6; `undefined` when `text` is neither. */
 export function parseIpAddress(text: string): Uint8Array | undefined {
   const unbracketed = text.startsWith('[') && text.endsWith(']') ? text.slice(1, -1) : text
-  const withoutZone = unbracketed.split('%', 1)[0] as string
-  return withoutZone.includes(':') ? parseIpv6(withoutZone) : parseIpv4(withoutZone)
+  // Node.js reports the IPv4 clients of a dual-stack server with this prefix.
+  const host = unbracketed.replace(/^::ffff:(?=\d+\.)|%.*/gs, '')
+  if (ipv4Pattern.test(host)) return new Uint8Array(host.split('.').map(Number))
+  const bytes = ipv6Bytes(host)
+  return bytes !== undefined && isIpv4Mapped(bytes) ? bytes.subarray(12) : bytes
 }
 
 /** The usual text of the address, so that one client has one name: IPv4 dotted, IPv6 as eight groups without leading zeros. */
@@ -18,7 +26,7 @@ export function formatIpAddress(bytes: Uint8Array): string {
 /** The address in its usual text; `undefined` when it is none. */
 export function normalIpAddress(text: string): string | undefined {
   // Most are: nothing need be taken apart.
-  if (dottedPattern.test(text)) return text
+  if (ipv4Pattern.test(text)) return text
   const bytes = parseIpAddress(text)
   return bytes === undefined ? undefined : formatIpAddress(bytes)
 }
@@ -68,54 +76,6 @@ function matches(address: Uint8Array, network: Uint8Array, bits: number): boolea
     if ((address[i] as number) >> shift !== (network[i] as number) >> shift) return false
   }
   return true
-}
-
-/** No sign, no leading zero, which some readers take for octal. */
-const ipv4Pattern = /^(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})$/
-
-const octet = String.raw`(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)`
-const dottedPattern = new RegExp(String.raw`^(?:${octet}\.){3}${octet}$`)
-
-function parseIpv4(text: string): Uint8Array | undefined {
-  const parts = ipv4Pattern.exec(text)
-  if (parts === null) return undefined
-  const bytes = new Uint8Array(4)
-  for (let i = 0; i < 4; i++) {
-    const value = Number(parts[i + 1])
-    if (value > 255) return undefined
-    bytes[i] = value
-  }
-  return bytes
-}
-
-function parseIpv6(text: string): Uint8Array | undefined {
-  const halves = text.split('::')
-  if (halves.length > 2) return undefined
-  const head = parseGroups(halves[0] as string)
-  const tail = halves.length === 2 ? parseGroups(halves[1] as string) : []
-  if (head === undefined || tail === undefined) return undefined
-  const missing = 16 - head.length - tail.length
-  if (halves.length === 2 ? missing < 2 : missing !== 0) return undefined
-  const bytes = Uint8Array.from([...head, ...new Array<number>(missing).fill(0), ...tail])
-  return isIpv4Mapped(bytes) ? bytes.subarray(12) : bytes
-}
-
-function parseGroups(text: string): number[] | undefined {
-  if (text === '') return []
-  const bytes: number[] = []
-  const groups = text.split(':')
-  for (const [i, group] of groups.entries()) {
-    if (i === groups.length - 1 && group.includes('.')) {
-      const embedded = parseIpv4(group)
-      if (embedded === undefined) return undefined
-      bytes.push(...embedded)
-    } else {
-      if (!/^[0-9a-f]{1,4}$/i.test(group)) return undefined
-      const value = Number.parseInt(group, 16)
-      bytes.push(value >> 8, value & 0xff)
-    }
-  }
-  return bytes.length <= 16 ? bytes : undefined
 }
 
 function isIpv4Mapped(bytes: Uint8Array): boolean {

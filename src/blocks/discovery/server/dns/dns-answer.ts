@@ -1,5 +1,5 @@
 import { isIPv4, isIPv6 } from 'node:net'
-import { parseHostPort } from '../../../../core/contracts/address.ts'
+import { ipv6Bytes, parseHostPort } from '../../../../core/contracts/address.ts'
 import type { Random } from '../../../../core/contracts/world.ts'
 import { isEligible, type ServiceInstance } from '../../discovery-types.ts'
 import { bareAnswer, DnsAnswerWriter, type DnsRecord } from './dns-answer-writer.ts'
@@ -205,26 +205,9 @@ function placeOf(instance: ServiceInstance): Place | undefined {
 }
 
 function addressOf(host: string): Place['address'] {
-  if (isIPv4(host)) return { type: 'A', hex: ipv4Hex(host) }
-  return isIPv6(host) && !host.includes('%') ? { type: 'AAAA', hex: ipv6Hex(host) } : undefined
-}
-
-function ipv4Hex(host: string): string {
-  const value = host.split('.').reduce((sum, part) => sum * 256 + Number(part), 0)
-  return value.toString(16).padStart(8, '0')
-}
-
-function ipv6Hex(host: string): string {
-  // The last two groups may be written as an IPv4 address.
-  const text = host.replace(/[\d.]*\.[\d.]*$/, (last) => ipv4Hex(last).replace(/^.{4}/, '$&:'))
-  const [head = [], tail = []] = text
-    .split('::')
-    .map((part) => part.split(':').filter((group) => group !== ''))
-  const zeros = Array.from({ length: 8 - head.length - tail.length }, () => '0')
-  return [...head, ...zeros, ...tail]
-    .map((group) => group.padStart(4, '0'))
-    .join('')
-    .toLowerCase()
+  if (isIPv4(host)) return { type: 'A', hex: Buffer.from(host.split('.').map(Number)).toString('hex') }
+  const bytes = ipv6Bytes(host)
+  return bytes && { type: 'AAAA', hex: bytes.toString('hex') }
 }
 
 /** The name of its host, if it has one that DNS has room for. */
