@@ -1,7 +1,7 @@
 import { formatDurationMs } from '../../core/base/duration.ts'
 import { Cron, CronPattern } from 'croner'
 import { errorText } from '../../core/base/error-text.ts'
-import { utcText } from '../../core/base/time-text.ts'
+import { isoSeconds } from '../../core/base/format-time.ts'
 import { invalidArgument } from '../../core/contracts/errors.ts'
 import { ZoneOffsets } from './zone-offsets.ts'
 
@@ -153,7 +153,7 @@ function zoneOf(timeZone: string): ZoneOffsets {
 
 /** ISO 8601 in whole seconds, rounded down: `2030-01-01T03:00:00Z`. */
 export function timeText(wallMs: number): string {
-  return `${utcText(wallMs).replace(' ', 'T')}Z`
+  return isoSeconds(wallMs)
 }
 
 export function timesText(times: {

@@ -1,6 +1,5 @@
 import { readdir, rename, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { utcText } from '../../core/base/time-text.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
 import type { BackupManifest } from '../../cluster/backup/backup-format.ts'
 import { isIncomplete } from '../../server/backup/backup-gaps.ts'
@@ -19,8 +18,7 @@ interface Contents {
 
 /** The file for a backup in a folder that keeps several. */
 export function keptFileIn(folder: string, wallMs: number): string {
-  const second = utcText(wallMs).replace(' ', 'T').replaceAll(/[-:]/g, '')
-  return join(folder, `althing-${second}.${String(Math.floor(wallMs) % 1_000).padStart(3, '0')}Z.bak`)
+  return join(folder, `althing-${new Date(wallMs).toISOString().replaceAll(/[-:]/g, '')}.bak`)
 }
 
 /** Resolves with the file's name, which warns an operator who looks for the newest backup. */

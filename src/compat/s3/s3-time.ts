@@ -1,13 +1,13 @@
-import { utcText } from '../../core/base/time-text.ts'
+import { isoSeconds } from '../../core/base/format-time.ts'
 
 /** `2026-01-31T12:00:00.000Z`. In whole seconds, so that it equals the object's `Last-Modified`. */
 export function isoTime(wallMs: number): string {
-  return `${utcText(wallMs).replace(' ', 'T')}.000Z`
+  return isoSeconds(wallMs).replace('Z', '.000Z')
 }
 
 /** `20260131T120000Z` */
 export function compactTime(wallMs: number): string {
-  return isoTime(wallMs).replace(/[-:]|\.000/g, '')
+  return isoSeconds(wallMs).replace(/[-:]/g, '')
 }
 
 export function parseCompactTime(text: string): number | undefined {

@@ -1,4 +1,4 @@
-import { utcText } from '../base/time-text.ts'
+import { isoSeconds } from '../base/format-time.ts'
 import { withDefaults } from '../base/with-defaults.ts'
 import { invalidArgument } from '../contracts/errors.ts'
 import type { Headers, MessageHeader, MessageOptions } from './message.ts'
@@ -54,7 +54,7 @@ export function toCloudEvent(
     id,
     source: message.source ?? 'althing',
     type: message.type ?? 'message',
-    time: `${utcText(atMs).replace(' ', 'T')}Z`,
+    time: isoSeconds(atMs),
     datacontenttype: message.contentType ?? 'application/json',
     ...withDefaults({}, { subject, data, ...Object.fromEntries(named) }),
     ...headers,

@@ -1,5 +1,3 @@
-import { utcText } from '../../core/base/time-text.ts'
-
 /** Of a session's cookie, as `express-session` and `@fastify/session` have it, what says how long the session lasts. */
 export interface SessionCookie {
   /** Milliseconds. `null`: until the browser is closed, or until `expires` if that is set. */
@@ -52,5 +50,5 @@ export function renewed(cookie: SessionCookie | undefined, nowMs: number): Sessi
 }
 
 export function expiresText(wallMs: number): string {
-  return `${utcText(wallMs).replace(' ', 'T')}.${String(Math.floor(wallMs) % 1_000).padStart(3, '0')}Z`
+  return new Date(wallMs).toISOString()
 }

@@ -1,8 +1,3 @@
-import { utcText } from '../../../core/base/time-text.ts'
-
-const days = ['Sun', 'Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat']
-const months = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec']
-
 /** The three forms of RFC 9110, 5.6.7. Every other one counts as no date, though `Date.parse` would read it. */
 const forms = [
   /^[a-z]{3}, \d\d [a-z]{3} \d{4} \d\d:\d\d:\d\d GMT$/i,
@@ -20,8 +15,5 @@ export function parseHttpDate(text: string): number | undefined {
 
 /** As `Sun, 06 Nov 1994 08:49:37 GMT`. */
 export function formatHttpDate(wallMs: number): string {
-  const [date = '', time = ''] = utcText(wallMs).split(' ')
-  const [year, month, day] = date.split('-')
-  const weekday = days[(Math.floor(wallMs / 86_400_000) + 4) % 7]
-  return `${weekday}, ${day} ${months[Number(month) - 1]} ${year} ${time} GMT`
+  return new Date(wallMs).toUTCString()
 }
