@@ -1,5 +1,5 @@
 import { type AddressInfo, createServer, type Server } from 'node:net'
-import { ownPort } from '../world/listen-options.ts'
+import { listenOn, ownPort } from '../world/listen-options.ts'
 
 /** So many TCP ports of 127.0.0.1 that nobody listened on just now; the first is `preferred` where that is free. */
 export async function freePorts(count: number, preferred = 0): Promise<number[]> {
@@ -10,10 +10,8 @@ export async function freePorts(count: number, preferred = 0): Promise<number[]>
   return ports
 }
 
-function listen(port: number): Promise<Server> {
-  return new Promise((resolve, reject) => {
-    const server = createServer()
-    server.once('error', reject)
-    server.listen(ownPort('127.0.0.1', port), () => resolve(server))
-  })
+async function listen(port: number): Promise<Server> {
+  const server = createServer()
+  await listenOn(server, ownPort('127.0.0.1', port))
+  return server
 }

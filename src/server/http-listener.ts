@@ -1,11 +1,9 @@
 import { createServer, type RequestListener, type Server, type ServerOptions } from 'node:http'
 import { createServer as createHttpsServer } from 'node:https'
-import type { AddressInfo } from 'node:net'
 import { getRequestListener } from '@hono/node-server'
 import { formatAddress, parseAddress } from '../core/contracts/address.ts'
 import type { Logger } from '../core/contracts/world.ts'
-import { sharedPort } from '../world/listen-options.ts'
-import { listenFailure } from '../world/system-errors.ts'
+import { listenOn, sharedPort } from '../world/listen-options.ts'
 import { ServerCertificate } from './server-certificate.ts'
 
 export interface HttpListenerOptions {
@@ -57,17 +55,10 @@ export class HttpListener {
             createHttpsServer({ ...options.server, ...pems }, handler),
           )
     if (options.asksForBodies === true) server.on('checkContinue', handler)
-    return new Promise((resolve, reject) => {
-      // With the default backlog of 511, a burst of connections loses packets and waits a second for each.
-      server.listen({ ...sharedPort(host, port), backlog: 4_096 }, () =>
-        resolve(new HttpListener(server, formatAddress(host, (server.address() as AddressInfo).port))),
-      )
-      if (options.connectionsMax !== undefined) server.maxConnections = options.connectionsMax
-      // For good: an error of one connection later on must not end the process.
-      server.on('error', (cause) => {
-        reject(listenFailure(address, cause))
-      })
-    })
+    if (options.connectionsMax !== undefined) server.maxConnections = options.connectionsMax
+    // With the default backlog of 511, a burst of connections loses packets and waits a second for each.
+    const bound = await listenOn(server, { ...sharedPort(host, port), backlog: 4_096 })
+    return new HttpListener(server, formatAddress(host, bound.port))
   }
 
   private constructor(server: Server, address: string) {

@@ -1,5 +1,7 @@
 // In a worker of `node:cluster` (and of pm2), a plain `listen` shares one socket with all workers, even on port 0.
-import type { ListenOptions } from 'node:net'
+import type { AddressInfo, ListenOptions, Server } from 'node:net'
+import { formatAddress } from '../core/contracts/address.ts'
+import { listenFailure } from './system-errors.ts'
 
 /** For an address at which callers expect this very process. */
 export function ownPort(host: string, port: number): ListenOptions {
@@ -9,4 +11,12 @@ export function ownPort(host: string, port: number): ListenOptions {
 /** For an address at which any worker may answer. Port 0 still gives each listener its own. */
 export function sharedPort(host: string, port: number): ListenOptions {
   return { host, port, exclusive: port === 0 }
+}
+
+/** Resolves with the bound address, or rejects with `unavailable`. Later errors concern one connection, and end nothing. */
+export function listenOn(server: Server, options: ListenOptions): Promise<AddressInfo> {
+  return new Promise((resolve, reject) => {
+    server.on('error', (cause) => reject(listenFailure(formatAddress(options.host, options.port), cause)))
+    server.listen(options, () => resolve(server.address() as AddressInfo))
+  })
 }

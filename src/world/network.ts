@@ -14,11 +14,11 @@ import type {
 } from '../core/contracts/world.ts'
 import { NodeConnection } from './connection.ts'
 import { speaksTls } from './framing.ts'
-import { ownPort } from './listen-options.ts'
+import { listenOn, ownPort } from './listen-options.ts'
 import { localHostFor, stackId } from './local-host.ts'
 import { peerIdentity, peerPreface, peerSecurity, readPeerPreface } from './peer-security.ts'
 import { pskClientOptions, supportsPreSharedKeys } from './pre-shared-keys.ts'
-import { dialReason, listenFailure } from './system-errors.ts'
+import { dialReason } from './system-errors.ts'
 import type { ServerSecurity, TransportSecurity } from './transport-security.ts'
 
 const connectTimeoutMsDefault = 5_000
@@ -157,15 +157,11 @@ class NodeListener implements Listener {
   }
 
   async listen(host: string, port: number): Promise<void> {
-    await new Promise<void>((resolve, reject) => {
-      this.#server.once('error', (error) => reject(listenFailure(formatAddress(host, port), error)))
-      this.#server.listen(ownPort(host, port), resolve)
-    })
+    const bound = await listenOn(this.#server, ownPort(host, port))
     // Such an error (too many open files) concerns one connection; the listener goes on.
     this.#server.on('error', (error) => {
       this.#logger.log('warn', 'could not accept an incoming connection; still listening', { error })
     })
-    const bound = this.#server.address() as net.AddressInfo
     this.#address = formatAddress(bound.address, bound.port)
   }
 

@@ -1,11 +1,11 @@
-import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
+import { createServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer, type Server as TlsServer, type TLSSocket } from 'node:tls'
 import type { CallerOrigin } from '../../cluster/access/access-control.ts'
 import { formatAddress, parseAddress } from '../../core/contracts/address.ts'
 import type { ConnectionIdentity, Logger } from '../../core/contracts/world.ts'
 import { handshakesMax } from '../../world/network.ts'
-import { ownPort } from '../../world/listen-options.ts'
-import { dialReason, listenFailure } from '../../world/system-errors.ts'
+import { listenOn, ownPort } from '../../world/listen-options.ts'
+import { dialReason } from '../../world/system-errors.ts'
 import { handshakeMsMax, shownIdentity } from '../../world/transport-security.ts'
 import { type CertificateFiles, ServerCertificate } from '../../server/server-certificate.ts'
 
@@ -52,13 +52,8 @@ export class DoorListener {
   static async start(options: DoorListenerOptions): Promise<DoorListener> {
     const { host, port } = parseAddress(options.address, 'listen')
     const listener = new DoorListener(options)
-    const server = listener.#server
-    await new Promise<void>((resolve, reject) => {
-      // For good: an error of one connection later on must not end the process.
-      server.on('error', (cause) => reject(listenFailure(options.address, cause)))
-      server.listen(ownPort(host, port), resolve)
-    })
-    listener.#address = formatAddress(host, (server.address() as AddressInfo).port)
+    const bound = await listenOn(listener.#server, ownPort(host, port))
+    listener.#address = formatAddress(host, bound.port)
     return listener
   }
 

@@ -1,4 +1,3 @@
-import type { AddressInfo } from 'node:net'
 import { Server as NetServer } from 'node:net'
 import { withDefaults } from '../../../core/base/with-defaults.ts'
 import { formatAddress, parseAddress } from '../../../core/contracts/address.ts'
@@ -17,8 +16,7 @@ import { Http2Clients } from './http2.ts'
 import { InstanceConnections } from './instances.ts'
 import { NodeLogger } from '../../../world/logger.ts'
 import { ServerCertificates } from './server-certificates.ts'
-import { sharedPort } from '../../../world/listen-options.ts'
-import { listenFailure } from '../../../world/system-errors.ts'
+import { listenOn, sharedPort } from '../../../world/listen-options.ts'
 import { NodeTimers } from '../../../world/timers.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'
 import type { Duration } from '../../../core/base/duration.ts'
@@ -115,21 +113,9 @@ class NodeHttpProxyServer implements HttpProxyServer {
     return this.#address
   }
 
-  listen(host: string, port: number): Promise<void> {
-    const { server } = this.#http1
-    return new Promise((resolve, reject) => {
-      const onError = (cause: Error): void => reject(listenFailure(formatAddress(host, port), cause))
-      server.once('error', onError)
-      server.listen({ ...sharedPort(host, port), backlog: 4_096 }, () => {
-        server.off('error', onError)
-        const bound = server.address() as AddressInfo
-        const boundHost = bound.family === 'IPv6' ? `[${bound.address}]` : bound.address
-        this.#address = `${boundHost}:${bound.port}`
-        // Such as a lack of file descriptors at one accept: the connections there are go on.
-        server.on('error', () => {})
-        resolve()
-      })
-    })
+  async listen(host: string, port: number): Promise<void> {
+    const bound = await listenOn(this.#http1.server, { ...sharedPort(host, port), backlog: 4_096 })
+    this.#address = formatAddress(bound.address, bound.port)
   }
 
   retain(addresses: ReadonlySet<string>): void {

@@ -1,8 +1,7 @@
 import net from 'node:net'
-import { formatAddress, parseAddress } from '../../../../core/contracts/address.ts'
+import { parseAddress } from '../../../../core/contracts/address.ts'
 import type { DatagramSocket, World } from '../../../../core/contracts/world.ts'
-import { ownPort } from '../../../../world/listen-options.ts'
-import { listenFailure } from '../../../../world/system-errors.ts'
+import { listenOn, ownPort } from '../../../../world/listen-options.ts'
 import { answerDns, type DnsDirectory } from './dns-answer.ts'
 
 export interface DnsServerOptions {
@@ -105,15 +104,8 @@ export class DnsServer {
   }
 }
 
-function listenTcp(host: string, port: number): Promise<net.Server> {
+async function listenTcp(host: string, port: number): Promise<net.Server> {
   const server = net.createServer()
-  return new Promise((resolve, reject) => {
-    server.once('error', (cause) => reject(listenFailure(formatAddress(host, port), cause)))
-    server.listen(ownPort(host, port), () => {
-      server.removeAllListeners('error')
-      // Such an error concerns one connection; the listener goes on.
-      server.on('error', () => {})
-      resolve(server)
-    })
-  })
+  await listenOn(server, ownPort(host, port))
+  return server
 }
