@@ -1,4 +1,5 @@
 import { jsonMistake } from '../core/base/json-mistake.ts'
+import { readStart } from '../core/base/read-start.ts'
 import { AlthingError, invalidArgument } from '../core/contracts/errors.ts'
 import { readInputFile, textOf, tooLarge } from '../world/input-file.ts'
 
@@ -45,12 +46,7 @@ async function readFile(file: string, bytesMax: number): Promise<Uint8Array> {
   // The second reader would find it empty.
   if (process.stdin.readableEnded)
     throw invalidArgument(stdinName, 'used twice', 'used once: it can be read only once')
-  const chunks: Uint8Array[] = []
-  let length = 0
-  for await (const chunk of process.stdin as AsyncIterable<Uint8Array>) {
-    length += chunk.byteLength
-    if (length > bytesMax) throw tooLarge(stdinName, bytesMax)
-    chunks.push(chunk)
-  }
-  return Buffer.concat(chunks)
+  const bytes = await readStart(process.stdin, bytesMax + 1)
+  if (bytes.length > bytesMax) throw tooLarge(stdinName, bytesMax)
+  return bytes
 }

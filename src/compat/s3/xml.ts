@@ -1,4 +1,5 @@
 import { parseXml, XmlDocumentType, XmlElement } from '@rgrove/parse-xml'
+import { readStart } from '../../core/base/read-start.ts'
 import { S3Error } from './s3-error.ts'
 
 /** Elements by name. A list repeats its element, and `undefined` leaves it out. */
@@ -25,16 +26,11 @@ export function xmlText(root: string, content: Xml | string): string {
 
 /** `undefined` for an empty body. */
 export async function readXml(body: AsyncIterable<Uint8Array>, root: string): Promise<Element | undefined> {
-  const chunks: Uint8Array[] = []
-  let length = 0
-  for await (const chunk of body) {
-    length += chunk.length
-    if (length > bytesMax)
-      throw new S3Error('MaxMessageLengthExceeded', `the XML has more than ${bytesMax} bytes`)
-    chunks.push(chunk)
-  }
-  if (length === 0) return undefined
-  const document = parsed(Buffer.concat(chunks))
+  const bytes = await readStart(body, bytesMax + 1)
+  if (bytes.length > bytesMax)
+    throw new S3Error('MaxMessageLengthExceeded', `the XML has more than ${bytesMax} bytes`)
+  if (bytes.length === 0) return undefined
+  const document = parsed(bytes)
   if (document.children.some((node) => node instanceof XmlDocumentType)) throw malformedXml('may have no DTD')
   if (document.root?.name !== root) throw malformedXml(`must be a ${root}`)
   return elementOf(document.root)

@@ -1,6 +1,6 @@
 /** The first `bytesMax` bytes of a body. The rest is cancelled, which frees its connection. */
 export async function readStart(
-  body: ReadableStream<Uint8Array> | null,
+  body: AsyncIterable<Uint8Array> | null,
   bytesMax: number,
 ): Promise<Buffer<ArrayBuffer>> {
   const chunks: Uint8Array[] = []
@@ -8,7 +8,7 @@ export async function readStart(
   for await (const chunk of body ?? []) {
     chunks.push(chunk)
     length += chunk.byteLength
-    if (length > bytesMax) break
+    if (length >= bytesMax) break
   }
   return Buffer.concat(chunks, Math.min(length, bytesMax))
 }

@@ -1,4 +1,5 @@
 import { createDeferred } from '../../core/base/deferred.ts'
+import { readStart } from '../../core/base/read-start.ts'
 import { settledWithin } from '../../core/contracts/waiting.ts'
 import { hasEarlyReply, onEarlyReply } from '../early-reply.ts'
 import { type HonoContext, webRequestOf } from '../hono/hono-middleware.ts'
@@ -84,14 +85,8 @@ function parsed(bytes: Buffer): unknown {
 }
 
 async function startOf(body: ReadableStream<Uint8Array> | null): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = []
-  let length = 0
-  for await (const chunk of body?.values({ preventCancel: true }) ?? []) {
-    chunks.push(chunk)
-    length += chunk.length
-    if (length > bodyBytesMax) break
-  }
+  const bytes = await readStart(body?.values({ preventCancel: true }) ?? null, bodyBytesMax + 1)
   // Cancelling a copy settles only when the original has been read.
   body?.cancel().catch(() => {})
-  return Buffer.concat(chunks)
+  return bytes
 }

@@ -1,4 +1,5 @@
 import { hostname } from 'node:os'
+import { readStart } from '../../../core/base/read-start.ts'
 import { isLoopback } from '../../../core/contracts/address.ts'
 import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { ServiceInstance } from '../../discovery/discovery-types.ts'
@@ -27,16 +28,11 @@ export async function askGateway({ metadata }: ServiceInstance, target: string):
     headersTimeout: replyTimeoutMs,
     bodyTimeout: replyTimeoutMs,
   })
-  const chunks: Uint8Array[] = []
-  let length = 0
-  for await (const chunk of reply.body as AsyncIterable<Uint8Array>) {
-    length += chunk.byteLength
-    if (length > replyBytesMax)
-      throw new AlthingError('too-large', `the gateway's response is over ${replyBytesMax} bytes`)
-    chunks.push(chunk)
-  }
+  const body = await readStart(reply.body, replyBytesMax + 1)
+  if (body.length > replyBytesMax)
+    throw new AlthingError('too-large', `the gateway's response is over ${replyBytesMax} bytes`)
   if (reply.statusCode === 404) return undefined
   if (reply.statusCode !== 200)
     throw new AlthingError('unavailable', `the gateway answered with status ${reply.statusCode}`)
-  return JSON.parse(Buffer.concat(chunks).toString('utf8'))
+  return JSON.parse(body.toString('utf8'))
 }

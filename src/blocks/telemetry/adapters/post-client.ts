@@ -1,5 +1,6 @@
 import { Agent, type IncomingHttpHeaders, type IncomingMessage, request } from 'node:http'
 import { Agent as SecureAgent } from 'node:https'
+import { readStart } from '../../../core/base/read-start.ts'
 import { uninstrumented } from '../../../core/contracts/tracing.ts'
 
 const connectMs = 2_000
@@ -40,14 +41,8 @@ export class PostClient {
       // This timeout replaces the first once the socket has connected.
       sent.setTimeout(silenceMs, () => sent.destroy(new Error('the request timed out'))).end(body)
     })
-    const chunks: Buffer[] = []
-    let bytes = 0
-    for await (const chunk of reply as AsyncIterable<Buffer>) {
-      bytes += chunk.length
-      if (bytes > maxAnswerBytes) throw new Error(`the response is over ${maxAnswerBytes} bytes`)
-      chunks.push(chunk)
-    }
-    const answer = Buffer.concat(chunks)
+    const answer = await readStart(reply, maxAnswerBytes + 1)
+    if (answer.length > maxAnswerBytes) throw new Error(`the response is over ${maxAnswerBytes} bytes`)
     return {
       status: reply.statusCode as number,
       text: answer.toString(),
