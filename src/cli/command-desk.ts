@@ -4,7 +4,7 @@ import type { World } from '../core/contracts/world.ts'
 import type { Desk, Fields, Given, Operation, OperationCall, Sent } from '../core/block/operation.ts'
 import type { Plain } from '../cluster/operating/operator-calls.ts'
 import { NodeDisk } from '../world/disk.ts'
-import { openNode } from './open-node.ts'
+import { withNode } from './open-node.ts'
 import { print } from './output.ts'
 import { addressesOf, type TargetOptions, withStore } from './target.ts'
 import { userName } from './user-name.ts'
@@ -88,12 +88,7 @@ async function askAnyNode(world: World, url: string, call: string, argument: unk
   let problem: unknown
   for (const address of addressesOf(url)) {
     try {
-      const client = await openNode(world, address)
-      try {
-        return await client.operate(call, argument as Plain, askTimeoutMs)
-      } finally {
-        client.close()
-      }
+      return await withNode(world, address, (node) => node.operate(call, argument as Plain, askTimeoutMs))
     } catch (error) {
       problem = error
     }

@@ -11,3 +11,14 @@ export function openNode(
 ): Promise<NodeClient> {
   return NodeClient.open(world, address, withDefaults({ credentials: credentialsOf({}) }, options))
 }
+
+/** Connects to one node for the length of `work`. */
+export async function withNode<T>(
+  world: World,
+  address: string,
+  work: (node: NodeClient) => Promise<T>,
+  options?: NodeClientOptions,
+): Promise<T> {
+  const node = await openNode(world, address, options)
+  return await work(node).finally(() => node.close())
+}

@@ -93,6 +93,23 @@ export class Supervisor {
     this.#spawn(supervised)
   }
 
+  /** As {@link add}. Resolves with the first line of its output, and rejects if it ends before that. */
+  launch(spec: ProcessSpec): Promise<string> {
+    return new Promise((resolve, reject) => {
+      const onLine = (line: string): void => {
+        spec.onLine?.(line)
+        resolve(line)
+      }
+      this.add({ ...spec, onLine })
+      void this.exited(spec.name).then(() => reject(this.stoppedError(spec.name)))
+    })
+  }
+
+  /** The error for a process that ended too early. */
+  stoppedError(name: string): AlthingError {
+    return new AlthingError('unavailable', `${name} has stopped; see ${this.logFile(name)}`)
+  }
+
   list(): ProcessStatus[] {
     return [...this.#processes.values()].map(({ spec, child, state, starts, lastExit }) => ({
       name: spec.name,

@@ -1,5 +1,4 @@
 import { fileURLToPath } from 'node:url'
-import { AlthingError } from '../../core/contracts/errors.ts'
 import { freePorts } from '../../server/free-ports.ts'
 import { commandScript } from '../../server/local-cluster.ts'
 import type { ProcessSpec } from '../../server/supervisor.ts'
@@ -47,7 +46,7 @@ export class AgoraProcesses {
       },
     })
     await supervisor.exited('populate')
-    if (written === undefined) throw this.#stopped('populate')
+    if (written === undefined) throw supervisor.stoppedError('populate')
     supervisor.forget('populate')
     return written
   }
@@ -119,28 +118,14 @@ export class AgoraProcesses {
   /** Rejects when the process ends. */
   async endedEarly(name: string): Promise<never> {
     await this.#cluster.supervisor.exited(name)
-    throw this.#stopped(name)
+    throw this.#cluster.supervisor.stoppedError(name)
   }
 
   /** Resolves at its first line. */
-  #start(spec: ProcessSpec): Promise<void> {
-    const spoke = new Promise<void>((resolve) => {
-      const onLine = (line: string): void => {
-        spec.onLine?.(line)
-        resolve()
-      }
-      const { supervisor, places, consoleUrl } = this.#cluster
-      // Without nodes, the console collects the traces.
-      supervisor.add({ ...spec, onLine, ...(places.length === 0 && { env: { ALTHING_OTLP: consoleUrl } }) })
-    })
-    return Promise.race([spoke, this.endedEarly(spec.name)])
-  }
-
-  #stopped(name: string): AlthingError {
-    return new AlthingError(
-      'unavailable',
-      `${name} has stopped; see ${this.#cluster.supervisor.logFile(name)}`,
-    )
+  #start(spec: ProcessSpec): Promise<string> {
+    const { supervisor, places, consoleUrl } = this.#cluster
+    // Without nodes, the console collects the traces.
+    return supervisor.launch({ ...spec, ...(places.length === 0 && { env: { ALTHING_OTLP: consoleUrl } }) })
   }
 }
 

@@ -1,8 +1,8 @@
 import { AlthingError, asAlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { NodeClient } from '../../cluster/client/node-client.ts'
-import { openNode } from '../open-node.ts'
-import type { MemberAnswer } from '../../server/diagnosis/member-answer.ts'
+import { withNode } from '../open-node.ts'
+import { type MemberAnswer, timedStatus } from '../../server/diagnosis/member-answer.ts'
 import { isRefusal } from '../refusal.ts'
 import { addressesOf } from '../target.ts'
 
@@ -41,21 +41,13 @@ function askAll(
 }
 
 async function ask(world: World, address: string, failures: AlthingError[]): Promise<MemberAnswer> {
-  let client: NodeClient | undefined
-  try {
-    client = await openNode(world, address, { timeoutMs: answerTimeoutMs })
-    // Once for the connection to be warm, once to measure.
-    await client.status()
-    const sentWallMs = world.clock.wallMs()
-    const sentMs = world.clock.monotonicMs()
-    const status = await client.status()
-    const roundTripMs = world.clock.monotonicMs() - sentMs
-    const clockAheadMs = status.wallMs - (sentWallMs + roundTripMs / 2)
-    return { id: status.id, address, status, clockAheadMs, roundTripMs }
-  } catch (error) {
+  const measure = async (node: NodeClient): Promise<MemberAnswer> => {
+    // The first call warms the connection up.
+    const { id } = await node.status()
+    return { id, address, ...(await timedStatus(world.clock, node)) }
+  }
+  return await withNode(world, address, measure, { timeoutMs: answerTimeoutMs }).catch((error: unknown) => {
     failures.push(asAlthingError(error))
     return { id: 0, address }
-  } finally {
-    client?.close()
-  }
+  })
 }

@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 import { counted } from '../../core/base/counted.ts'
 import { withoutCredentials } from '../../core/base/url-text.ts'
 import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
+import { pause } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { LocalCluster, startStallMs } from '../../server/local-cluster.ts'
 import { quietWorld } from '../../engines/open/open-engine.ts'
@@ -131,7 +132,7 @@ async function run(world: World, cluster: DemoServer, asked: Demo): Promise<void
     ].join('\n'),
   )
   const loads = startLoads(agora, wallUrl, asked)
-  const over = asked.endAfterMs === undefined ? [] : [after(world, asked.endAfterMs)]
+  const over = asked.endAfterMs === undefined ? [] : [pause(world, asked.endAfterMs)]
   await Promise.race([...loads.map((name) => agora.endedEarly(name)), ...over])
 }
 
@@ -148,8 +149,4 @@ function startLoads(agora: AgoraProcesses, wallUrl: string, asked: Demo): string
     const isProgress = isTTY && /^ *\d+s /.test(told)
     process.stdout.write(isProgress ? `\r\u001b[2K${line.slice(0, columns - 1)}` : `${line}\n`)
   })
-}
-
-function after(world: World, delayMs: number): Promise<'over'> {
-  return new Promise((resolve) => world.timers.after(delayMs, () => resolve('over')))
 }

@@ -1,5 +1,4 @@
 import { join, resolve } from 'node:path'
-import { AlthingError } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { startControlServer } from '../../server/control-server.ts'
 import { freePorts } from '../../server/free-ports.ts'
@@ -25,21 +24,11 @@ export async function useServer(world: World, url: string, dataFolder: string): 
   keepConsoleToken(dataFolder, consoleToken)
   const supervisor = new Supervisor(world, join(dataFolder, 'logs'))
   const control = await startControlServer(supervisor)
-  const ready = (): Promise<void> =>
-    new Promise((started, failed) => {
-      const args = ['console', '--url', url, '--listen', listen, '--json']
-      const env = { ALTHING_CONSOLE_TOKEN: consoleToken }
-      supervisor.add({
-        name: 'console',
-        kind: 'wall',
-        script: commandScript,
-        args,
-        env,
-        onLine: () => started(),
-      })
-      const message = `the console has stopped; see ${supervisor.logFile('console')}`
-      void supervisor.exited('console').then(() => failed(new AlthingError('unavailable', message)))
-    })
+  const ready = async (): Promise<void> => {
+    const args = ['console', '--url', url, '--listen', listen, '--json']
+    const env = { ALTHING_CONSOLE_TOKEN: consoleToken }
+    await supervisor.launch({ name: 'console', kind: 'wall', script: commandScript, args, env })
+  }
   const stop = async (): Promise<void> => {
     await supervisor.stop()
     await control.close()

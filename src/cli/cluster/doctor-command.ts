@@ -27,7 +27,7 @@ import { addCommand, type Typed } from '../command-form.ts'
 import { askMembers } from './ask-members.ts'
 import { formatFindings } from './format-findings.ts'
 import { measureDiskSync } from './measure-disk.ts'
-import { openNode } from '../open-node.ts'
+import { withNode } from '../open-node.ts'
 import { print } from '../output.ts'
 import { withSlowProgress } from '../progress.ts'
 import { commandWorld, targetUrl } from '../target.ts'
@@ -55,21 +55,12 @@ export function registerDoctorCommand(program: Command): void {
 async function knownFindings(world: World, members: readonly MemberAnswer[]): Promise<Finding[]> {
   const answering = members.filter(({ status }) => status !== undefined)
   const found = await Promise.all(
-    answering.map(async ({ address }) => {
-      try {
-        const client = await openNode(world, address)
-        try {
-          return (await client.operate('node.health')) as unknown as readonly Finding[]
-        } finally {
-          client.close()
-        }
-      } catch {
-        // A caller without the admin right, or a node without an HTTP face: the findings stand without their ages.
-        return []
-      }
-    }),
+    answering.map(({ address }) =>
+      // A caller without the admin right, or a node without an HTTP API: the findings stand without their ages.
+      withNode(world, address, (node) => node.operate('node.health')).catch(() => []),
+    ),
   )
-  return found.flat()
+  return found.flat() as unknown as Finding[]
 }
 
 /** Whatever the engine, unless it is a cluster of ours, whose nodes can be asked for more. */

@@ -1,8 +1,8 @@
 import type { Command } from 'commander'
-import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
+import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { pollUntil } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { openNode } from '../open-node.ts'
+import { withNode } from '../open-node.ts'
 import { wholeNumber } from '../arguments.ts'
 import { leaderAmong } from '../../server/diagnosis/member-answer.ts'
 import { addCommand } from '../command-form.ts'
@@ -40,25 +40,14 @@ async function handOver(world: World, url: string, to: number): Promise<number> 
   if (target === undefined)
     throw invalidArgument('id', to, `one of ${answers.map(({ id }) => id).join(', ')}`)
   const leader = leaderAmong(answers)
-  if (leader === undefined)
-    throw new AlthingError('unavailable', 'the cluster has no leader at the moment', { outcome: 'none' })
+  if (leader === undefined) throw refusal('unavailable', 'the cluster has no leader at the moment')
   if (leader.id === to) return to
-  if (target.status === undefined)
-    throw new AlthingError('unavailable', `node ${to} does not answer`, { outcome: 'none' })
-  await askLeader(world, leader.address, to)
+  if (target.status === undefined) throw refusal('unavailable', `node ${to} does not answer`)
+  await withNode(world, leader.address, (node) => node.transferLeadership(to))
   const hasTaken = async (): Promise<boolean> => leaderAmong(await askMembers(world, url))?.id === to
   if (await pollUntil(world, hasTaken, { everyMs: pollMs, timeoutMs: transferTimeoutMs })) return leader.id
   const seconds = transferTimeoutMs / 1_000
   throw new AlthingError('timeout', `node ${to} did not become the leader within ${seconds} s`, {
     outcome: 'unknown',
   })
-}
-
-async function askLeader(world: World, address: string, to: number): Promise<void> {
-  const client = await openNode(world, address)
-  try {
-    await client.transferLeadership(to)
-  } finally {
-    client.close()
-  }
 }

@@ -13,7 +13,7 @@ import type { GroupStatus } from '../../cluster/node/node-status.ts'
 import type { CalledNode } from '../../cluster/operating/operator-links.ts'
 import { credentialsOf } from '../../engines/open/client-security.ts'
 import { quietWorld } from '../../engines/open/open-engine.ts'
-import { openNode } from '../open-node.ts'
+import { openNode, withNode } from '../open-node.ts'
 import { once, wholeNumber } from '../arguments.ts'
 import { leaderAmong } from '../../server/diagnosis/member-answer.ts'
 import { askMembers } from '../cluster/ask-members.ts'
@@ -179,14 +179,11 @@ async function offersOf(world: World, url: string): Promise<BackupSource[]> {
   const offers = await Promise.all(
     answers.map(async ({ id, address, status }): Promise<BackupSource[]> => {
       if (status === undefined) return []
-      const client = await openNode(world, address)
-      try {
-        const groups = (await client.operate('backup.list')) as unknown as BackupSource[]
-        const { role, isReady } = status
-        return groups.map(({ group, name }) => ({ group, name, node: id, address, role, isReady }))
-      } finally {
-        client.close()
-      }
+      const groups = (await withNode(world, address, (node) =>
+        node.operate('backup.list'),
+      )) as unknown as BackupSource[]
+      const { role, isReady } = status
+      return groups.map(({ group, name }) => ({ group, name, node: id, address, role, isReady }))
     }),
   )
   return offers.flat()
@@ -219,12 +216,7 @@ async function record(world: World, url: string, taken: TakenBackup): Promise<bo
   try {
     const leader = leaderAmong(await askMembers(world, url))
     if (leader === undefined) return false
-    const client = await openNode(world, leader.address)
-    try {
-      await reportBackup(client, taken)
-    } finally {
-      client.close()
-    }
+    await withNode(world, leader.address, (node) => reportBackup(node, taken))
     return true
   } catch {
     return false

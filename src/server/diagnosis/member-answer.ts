@@ -1,5 +1,6 @@
 import { quorumOf } from '../../cluster/node/cluster-protocol.ts'
 import type { NodeStatus } from '../../cluster/node/node-status.ts'
+import type { Clock } from '../../core/contracts/world.ts'
 import { type ConsensusProtocol, faultsTolerated, protocolCapabilities } from '../../protocols/consensus.ts'
 
 /** One member as it answered just now. */
@@ -77,4 +78,13 @@ export function statusProblems(answers: readonly MemberAnswer[]): StatusProblem[
     }
   }
   return problems
+}
+
+/** Asks a node for its status, and measures the round trip and the offset of its clock. */
+export async function timedStatus(clock: Clock, node: { status(): Promise<NodeStatus> }) {
+  const sentWallMs = clock.wallMs()
+  const sentMs = clock.monotonicMs()
+  const status = await node.status()
+  const roundTripMs = clock.monotonicMs() - sentMs
+  return { status, clockAheadMs: status.wallMs - (sentWallMs + roundTripMs / 2), roundTripMs }
 }

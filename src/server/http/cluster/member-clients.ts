@@ -3,7 +3,7 @@ import { refusal } from '../../../core/contracts/errors.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { NodeClient } from '../../../cluster/client/node-client.ts'
 import type { Member } from '../../../cluster/transport/peer-transport.ts'
-import type { MemberAnswer } from '../../diagnosis/member-answer.ts'
+import { type MemberAnswer, timedStatus } from '../../diagnosis/member-answer.ts'
 
 export interface MemberClientsOptions {
   readonly world: World
@@ -35,14 +35,7 @@ export class MemberClients {
     const { clock } = this.#options.world
     const { id, address } = member
     try {
-      return await this.call(member, async (client) => {
-        const sentMs = clock.monotonicMs()
-        const sentWallMs = clock.wallMs()
-        const status = await client.status()
-        const roundTripMs = clock.monotonicMs() - sentMs
-        const clockAheadMs = status.wallMs - (sentWallMs + roundTripMs / 2)
-        return { id, address, status, clockAheadMs, roundTripMs }
-      })
+      return { id, address, ...(await this.call(member, (client) => timedStatus(clock, client))) }
     } catch {
       return { id, address }
     }
