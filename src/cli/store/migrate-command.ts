@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Command } from 'commander'
-import { invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { ifError, invalidArgument, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { Migration, type MigrationProgress } from '../../server/migration/migration.ts'
 import { loadHomesPlugin } from '../../server/homes/homes-plugin.ts'
@@ -147,10 +147,7 @@ function lostGuarantees({ raw: from }: Althing, { raw: to }: Althing, urls: Migr
 }
 
 async function homesLeft({ raw }: Althing): Promise<string[]> {
-  const homes = await (await loadHomesPlugin()).list(raw).catch((error: unknown) => {
-    if (!isAlthingError(error, 'permission-denied')) throw error
-    return []
-  })
+  const homes = await (await loadHomesPlugin()).list(raw).catch(ifError('permission-denied', []))
   return homes.map(({ title }) => `${title}: keep it, and never use it with both stores`)
 }
 

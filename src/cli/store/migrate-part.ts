@@ -1,5 +1,6 @@
 import { prefixRange } from '../../core/base/bytes.ts'
 import { counted } from '../../core/base/counted.ts'
+import { hasKeys } from '../../core/block/range-pages.ts'
 import type { BlockData } from '../../core/contracts/block-data.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { readSeals } from '../../core/contracts/seals.ts'
@@ -81,7 +82,7 @@ async function moveTopics({ raw, world }: Althing, options: PartOptions): Promis
     )
   const blocks: readonly (() => BlockData)[] = Object.values(declared('data'))
   for (const { prefix, advice } of blocks.flatMap((data) => data().offsetKeys ?? []))
-    if ((await raw.range({ ...prefixRange(prefix), limit: 1, skipCount: true })).kvs.length > 0)
+    if (await hasKeys(raw, prefixRange(prefix)))
       throw refusal('conflict', `topics cannot move to Kafka: ${advice}`)
   const mover = declared('movers').log({ from: raw, to: raw, world, range, replace })
   const place = await declared('desk').pairedLog(options.to, world)
@@ -104,8 +105,7 @@ async function moveBlobs({ raw, world }: Althing, options: PartOptions): Promise
   const to = { range: raw.range.bind(raw), txn: raw.txn.bind(raw), openBlobs: () => place.openBlobs() }
   const mover = new BlobMover({ from: raw, to, world, range })
   try {
-    const isResumed =
-      (await raw.range({ ...prefixRange(receiptsPrefix), limit: 1, skipCount: true })).kvs.length > 0
+    const isResumed = await hasKeys(raw, prefixRange(receiptsPrefix))
     await mover.check(!isResumed && options.replace !== true)
     if (options.dryRun === true) {
       const { count, bytes } = await mover.count()

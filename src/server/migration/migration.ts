@@ -1,7 +1,14 @@
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { endingWith } from '../../core/base/ending-with.ts'
-import { type AlthingError, isAlthingError, refusal, invalidArgument } from '../../core/contracts/errors.ts'
+import { randomId } from '../../core/block/names.ts'
+import {
+  type AlthingError,
+  ifError,
+  invalidArgument,
+  isAlthingError,
+  refusal,
+} from '../../core/contracts/errors.ts'
 import { formatLevelKey } from '../../core/contracts/format-level.ts'
 import { blobsPrefix } from '../../core/contracts/file-marks.ts'
 import type { KeyRange, Operation, Store } from '../../core/contracts/store.ts'
@@ -27,7 +34,7 @@ import {
 import { patiently } from './patiently.ts'
 import { lastPlainToken, movePlainKeys, plainKeysLeft } from './plain-key-mover.ts'
 import { isOwn, reconcile, type ReconcileOptions, type Tally } from './reconcile.ts'
-import { filledFromElsewhere, markerIn, occupied, randomId, takeOver } from './take-over.ts'
+import { filledFromElsewhere, markerIn, occupied, takeOver } from './take-over.ts'
 import type { RunMover } from './run-mover.ts'
 import { type Change, TargetWriter } from './target-writer.ts'
 import type { TopicsPass, LogMover } from './log-mover.ts'
@@ -266,10 +273,8 @@ export class Migration {
     const { world } = this.#options
     try {
       for (; this.#topics !== undefined && !signal.aborted; await pause(world, topicsEveryMs, signal))
-        await this.#topics.pass(signal).catch((error: unknown) => {
-          // A topic was removed during the pass.
-          if (!isAlthingError(error, 'not-found')) throw error
-        })
+        // A topic may be removed during the pass.
+        await this.#topics.pass(signal).catch(ifError('not-found'))
     } finally {
       await this.#topics?.rest()
     }

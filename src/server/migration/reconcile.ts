@@ -1,4 +1,5 @@
 import { equalBytes, type ByteString } from '../../core/base/bytes.ts'
+import { keysIn } from '../../core/block/range-pages.ts'
 import type { KeyRange, KeyValue, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { familyOf, lifetimeOf } from '../inventory/owners.ts'
@@ -115,13 +116,8 @@ function readFrom({ world, signal }: ReconcileOptions, store: Store, page: Page)
 }
 
 async function readAll(options: ReconcileOptions, range: KeyRange): Promise<KeyValue[]> {
+  const target = { range: (page: Page) => readFrom(options, options.to, page) }
   const kvs: KeyValue[] = []
-  let { key } = range
-  for (;;) {
-    const page = await readFrom(options, options.to, { ...range, key, limit: pageKeys, skipCount: true })
-    kvs.push(...page.kvs)
-    const last = page.kvs.at(-1)
-    if (!page.more || last === undefined) return kvs
-    key = after(last.key)
-  }
+  for await (const kv of keysIn(target, { ...range, limit: pageKeys })) kvs.push(kv)
+  return kvs
 }

@@ -56,7 +56,3 @@ export function filledFromElsewhere(): AlthingError {
     'the new store is being filled from another store, or its source has since been migrated elsewhere',
   )
 }
-
-export function randomId({ random }: Pick<World, 'random'>): string {
-  return Buffer.from(random.bytes(8)).toString('hex')
-}

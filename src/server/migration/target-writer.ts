@@ -2,6 +2,7 @@ import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { Operation, Store, TxnReply, TxnRequest } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { equalBytes } from '../../core/base/bytes.ts'
+import { inChunks } from '../../core/messages/in-chunks.ts'
 import { decodeMarker, encodeMarker, markerKey, type TargetMarker } from './marker.ts'
 import { patiently } from './patiently.ts'
 
@@ -39,7 +40,7 @@ export class TargetWriter {
     changes: readonly Change[],
     progress: Pick<TargetMarker, 'phase' | 'revision' | 'cursor'>,
   ): Promise<void> {
-    const pieces = [...split(changes)]
+    const pieces = split(changes)
     for (const [at, piece] of pieces.entries()) {
       const isLast = at === pieces.length - 1
       await this.#transact(piece, isLast ? progress : {})
@@ -85,21 +86,10 @@ function commit(store: Store & { wideTxn?: Store['txn'] }, request: TxnRequest):
   return isLarge && store.wideTxn !== undefined ? store.wideTxn(request) : store.txn(request)
 }
 
-/** In pieces that each fit one transaction. */
-export function* split(changes: readonly Change[]): Generator<readonly Change[]> {
-  let piece: Change[] = []
-  let bytes = 0
-  for (const change of changes) {
-    const size = change.key.length + (change.op === 'put' ? change.value.byteLength : 0)
-    if (piece.length > 0 && (piece.length >= changesMax || bytes + size > bytesMax)) {
-      yield piece
-      piece = []
-      bytes = 0
-    }
-    piece.push(change)
-    bytes += size
-  }
-  yield piece
+/** In pieces that each fit one transaction. No changes give one empty piece. */
+export function split(changes: readonly Change[]): readonly (readonly Change[])[] {
+  const bytesOf = (change: Change) => change.key.length + (change.op === 'put' ? change.value.byteLength : 0)
+  return changes.length === 0 ? [[]] : [...inChunks(changes, bytesOf, { countMax: changesMax, bytesMax })]
 }
 
 function takenOver(value: Uint8Array | undefined): AlthingError {

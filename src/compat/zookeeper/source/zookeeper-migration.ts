@@ -1,3 +1,4 @@
+import { randomId } from '../../../core/block/names.ts'
 import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import { isWithin, nodeKey } from '../../../blocks/tree/tree-path.ts'
@@ -15,7 +16,6 @@ import {
   markerIn,
   type MigrationTarget,
   occupied,
-  randomId,
   takeOver,
 } from '../../../server/migration/take-over.ts'
 import { TargetWriter } from '../../../server/migration/target-writer.ts'
