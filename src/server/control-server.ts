@@ -1,14 +1,8 @@
 import { Hono } from 'hono'
 import { AlthingError, asAlthingError } from '../core/contracts/errors.ts'
 import { HttpListener } from './http-listener.ts'
+import { httpStatusOf } from './http/http-status.ts'
 import type { Supervisor } from './supervisor.ts'
-
-const statusOf: Readonly<Record<string, 403 | 404 | 409 | 410>> = {
-  'permission-denied': 403,
-  'not-found': 404,
-  conflict: 409,
-  closed: 410,
-}
 
 /** The supervisor's own HTTP face, on this machine only: what the fault panel of the console talks to, through a node. */
 export function startControlServer(supervisor: Supervisor): Promise<HttpListener> {
@@ -29,7 +23,7 @@ export function startControlServer(supervisor: Supervisor): Promise<HttpListener
   }
   app.onError((error, context) => {
     const failure = asAlthingError(error)
-    return context.json({ error: failure }, statusOf[failure.code] ?? 500)
+    return context.json({ error: failure }, httpStatusOf[failure.code])
   })
   return HttpListener.start(app.fetch, '127.0.0.1:0')
 }

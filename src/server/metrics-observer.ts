@@ -30,18 +30,19 @@ class RaftMeter {
   }
 
   stepped(event: MachineEvent, effects: readonly MachineEffect[]): void {
-    if (event.type === 'read') this.#metrics.readAsked()
+    if (event.type === 'read') this.#metrics.reads.inc()
     for (const effect of effects) this.#performing(effect)
   }
 
   applied(index: number): void {
     const nowMs = this.#clock.monotonicMs()
-    if (this.#applyingSinceMs !== undefined) this.#metrics.applied((nowMs - this.#applyingSinceMs) / 1_000)
+    if (this.#applyingSinceMs !== undefined)
+      this.#metrics.applySeconds.observe((nowMs - this.#applyingSinceMs) / 1_000)
     this.#applyingSinceMs = undefined
     let done = 0
     for (const { lastIndex, startedMs } of this.#batches) {
       if (lastIndex > index) break
-      this.#metrics.committed((nowMs - startedMs) / 1_000)
+      this.#metrics.commitSeconds.observe((nowMs - startedMs) / 1_000)
       done++
     }
     if (done > 0) this.#batches.splice(0, done)
@@ -50,7 +51,7 @@ class RaftMeter {
   #performing(effect: MachineEffect): void {
     switch (effect.type) {
       case 'proposalsAppended':
-        this.#metrics.proposed(effect.count)
+        this.#metrics.proposals.inc(effect.count)
         if (this.#batches.length >= batchesMax) return
         this.#batches.push({
           lastIndex: effect.firstIndex + effect.count - 1,
@@ -71,8 +72,8 @@ class RaftMeter {
   #stateChanged({ role, leader }: Extract<MachineEffect, { type: 'stateChanged' }>): void {
     // What a deposed leader had under way may be overwritten: its indexes say nothing any more.
     if (role !== 'leader') this.#batches = []
-    if (role === 'candidate') this.#metrics.electionStarted()
-    if (leader !== 0 && leader !== this.#leader) this.#metrics.leaderChanged()
+    if (role === 'candidate') this.#metrics.elections.inc()
+    if (leader !== 0 && leader !== this.#leader) this.#metrics.leaderChanges.inc()
     if (leader !== 0) this.#leader = leader
   }
 }

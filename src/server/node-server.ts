@@ -158,7 +158,7 @@ export async function startNodeServer(options: NodeServerOptions): Promise<NodeS
   for (const service of services) service.started?.()
   metrics.operations.start(world.clock)
   vitals.started()
-  return new RunningNodeServer({ node, world, vitals, http, doors, services, metrics })
+  return runningServer({ node, world, vitals, http, doors, services, metrics })
 }
 
 /** The world with its disk, its log and its long work observed. */
@@ -176,7 +176,7 @@ function observe(
     synced: (seconds, waitMs) => {
       for (const each of prepared) each.synced?.(seconds * 1_000)
       vitals.synced(seconds, waitMs)
-      metrics.synced(seconds)
+      metrics.syncSeconds.observe(seconds)
     },
     transferred: (bytes) => recovery.transferred(bytes),
   })
@@ -304,43 +304,23 @@ interface RunningParts {
   readonly metrics: NodeMetrics
 }
 
-class RunningNodeServer implements NodeServer {
-  readonly node: ClusterNode
-  readonly world: World
-  readonly #parts: RunningParts
-  #closing: Promise<void> | undefined
-
-  constructor(parts: RunningParts) {
-    this.node = parts.node
-    this.world = parts.world
-    this.#parts = parts
-  }
-
-  get httpAddress(): string | undefined {
-    return this.#parts.http?.address
-  }
-
-  get dnsAddress(): string | undefined {
-    return this.#parts.services.find(({ dnsAddress }) => dnsAddress !== undefined)?.dnsAddress
-  }
-
-  get doorAddresses(): DoorAddresses {
-    return this.#parts.doors?.addresses ?? {}
-  }
-
-  close(): Promise<void> {
-    this.#closing ??= this.#close()
-    return this.#closing
-  }
-
-  async #close(): Promise<void> {
-    const { http, doors, services, vitals, metrics } = this.#parts
+function runningServer({ node, world, vitals, http, doors, services, metrics }: RunningParts): NodeServer {
+  const close = async (): Promise<void> => {
     metrics.operations.stop()
     await doors?.close()
     await http?.close()
     for (const service of services.toReversed()) await service.close()
-    await this.node.close()
+    await node.close()
     vitals.close()
+  }
+  let closing: Promise<void> | undefined
+  return {
+    node,
+    world,
+    httpAddress: http?.address,
+    dnsAddress: services.find(({ dnsAddress }) => dnsAddress !== undefined)?.dnsAddress,
+    doorAddresses: doors?.addresses ?? {},
+    close: () => (closing ??= close()),
   }
 }
 

@@ -1,4 +1,4 @@
-import { randomBytes } from 'node:crypto'
+import { randomBytes, randomInt } from 'node:crypto'
 import * as fs from 'node:fs/promises'
 import net from 'node:net'
 import path from 'node:path'
@@ -34,7 +34,7 @@ async function take(directory: string): ReturnType<LockMethod['take']> {
         await sockets.close()
         return { holder: Number(other.pid) }
       }
-      await delay(10 + Math.floor((randomBytes(1)[0] as number) / 4))
+      await new Promise((resolve) => setTimeout(resolve, randomInt(10, 74)))
     }
   } catch (error) {
     await sockets.close()
@@ -179,8 +179,4 @@ function noSockets(cause: unknown): Error {
       `choose a folder on a disk of this system (${reason})`,
     { cause },
   )
-}
-
-function delay(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms))
 }

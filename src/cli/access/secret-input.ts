@@ -1,4 +1,4 @@
-import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
+import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { readTextFile } from '../read-input.ts'
 
 const bytesMax = 64 * 1024
@@ -22,7 +22,7 @@ export async function newPassword(file: string | undefined): Promise<string> {
     )
   const password = await ask('Password: ')
   if (password === (await ask('Repeat the password: '))) return password
-  throw new AlthingError('invalid-argument', 'the two passwords differ', { outcome: 'none' })
+  throw refusal('invalid-argument', 'the two passwords differ')
 }
 
 /** One line from the terminal, not shown. */
@@ -48,7 +48,7 @@ function ask(prompt: string): Promise<string> {
         }
         if (char === '\u0003') {
           end()
-          return reject(new AlthingError('aborted', 'the password prompt was cancelled', { outcome: 'none' }))
+          return reject(refusal('aborted', 'the password prompt was cancelled'))
         }
         text = char === '\u007f' ? text.slice(0, -1) : text + char
       }

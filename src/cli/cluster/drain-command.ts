@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { AlthingError } from '../../core/contracts/errors.ts'
+import { refusal } from '../../core/contracts/errors.ts'
 import { durationMs, wholeNumber } from '../arguments.ts'
 import { addCommand, type Typed } from '../command-form.ts'
 import { askMembers } from './ask-members.ts'
@@ -29,7 +29,7 @@ async function drain(options: Typed<typeof takes>): Promise<void> {
     const target = members.find((member) => member.id === id)
     if (target?.status === undefined) {
       const problem = target === undefined ? `there is no member ${id}` : `node ${id} does not answer`
-      throw new AlthingError(target === undefined ? 'not-found' : 'unavailable', problem, { outcome: 'none' })
+      throw refusal(target === undefined ? 'not-found' : 'unavailable', problem)
     }
     const call = isUndone ? 'node.undrain' : 'node.drain'
     const answer = await operate(world, `althing://${target.address}`, call, isUndone ? null : { withinMs })

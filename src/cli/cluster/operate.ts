@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { AlthingError, asAlthingError, isAlthingError } from '../../core/contracts/errors.ts'
+import { type AlthingError, asAlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
 import { retry } from '../../core/contracts/waiting.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { NodeClient } from '../../cluster/client/node-client.ts'
@@ -55,11 +55,7 @@ async function askEach(
       client?.close()
     }
   }
-  throw (
-    answered ??
-    last ??
-    new AlthingError('unavailable', `${url} contains no node address`, { outcome: 'none' })
-  )
+  throw answered ?? last ?? refusal('unavailable', `${url} contains no node address`)
 }
 
 interface OperatorCommand<Takes, Answer> extends CommandForm<Takes> {

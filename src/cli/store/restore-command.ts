@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Command } from 'commander'
-import { AlthingError, invalidArgument } from '../../core/contracts/errors.ts'
+import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import { partsOf } from '../../server/backup/declared-backups.ts'
 import { clusterNameOf, newClusterId, planRestore } from '../../server/backup/restore-backup.ts'
 import { readBackup } from '../../server/backup/backup-reader.ts'
@@ -145,5 +145,5 @@ function membersToMake(
 function requireNew(folder: string): void {
   if (!existsSync(join(folder, storeDirectory))) return
   const problem = `${folder} already has the data of a node: use another --data, or remove that folder`
-  throw new AlthingError('conflict', problem, { outcome: 'none' })
+  throw refusal('conflict', problem)
 }

@@ -120,7 +120,6 @@ export class EngineMonitor {
   }
 }
 
-/** The server's checks need a connection of their own, with only the login in the URL. */
 /** Shares a result while it is being read, and for `ageMs` afterwards unless `epoch` changes. */
 function cached<T>(clock: Clock, ageMs: number, read: () => Promise<T>, epoch = () => 0): () => Promise<T> {
   let last: { readonly value: Promise<T>; readonly epoch: number; untilMs: number } | undefined

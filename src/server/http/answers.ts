@@ -393,6 +393,18 @@ export const item = z
   })
   .meta({ id: 'Item' })
 
+const txnReply = z.discriminatedUnion('op', [
+  z.object({ op: z.literal('put'), previous: item.optional() }),
+  z.object({ op: z.literal('delete'), deleted: whole, previous: z.array(item).optional() }),
+  z.object({ op: z.literal('get'), items: z.array(item), count: whole, more: z.boolean() }),
+])
+
+export const txn = z.object({
+  succeeded: z.boolean().describe('true if the `then` branch ran, false if `else` did'),
+  revision: whole,
+  replies: z.array(txnReply),
+})
+
 const figure = z.number().optional()
 export const figures = z
   .object({

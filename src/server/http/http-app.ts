@@ -14,7 +14,7 @@ import { addressTokenOf } from './access/console-token.ts'
 import type { ConsoleFiles } from './console-files.ts'
 import { docsPage } from './docs-page.ts'
 import type { HttpContext, StoreContext } from './http-context.ts'
-import { type ErrorStatus, httpStatusOf } from './http-status.ts'
+import { httpStatusOf } from './http-status.ts'
 import { type OpenApiDocument, openApiDocument } from './openapi.ts'
 import type { RouteGuard } from './access/http-access.ts'
 import { operationRoutes } from './operation-routes.ts'
@@ -219,8 +219,7 @@ function honoPath(path: string): string {
 
 function errorReply(context: Context, error: AlthingError): Response {
   const status = error.details?.['httpStatus'] === 412 ? 412 : httpStatusOf[error.code]
-  const retryAfter: readonly ErrorStatus[] = [429, 503]
-  if (retryAfter.includes(status)) context.header('Retry-After', retryAfterOf(error))
+  if (status === 429 || status === 503) context.header('Retry-After', retryAfterOf(error))
   if (status === 401) context.header('WWW-Authenticate', 'Bearer realm="althing"')
   context.header('Cache-Control', 'no-store')
   return context.json({ error }, status)

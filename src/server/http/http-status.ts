@@ -1,26 +1,7 @@
 import type { ErrorCode } from '../../core/contracts/errors.ts'
 
-/** The status of a reply that carries an error. */
-export type ErrorStatus =
-  | 400
-  | 401
-  | 403
-  | 404
-  | 408
-  | 409
-  | 410
-  | 412
-  | 413
-  | 429
-  | 500
-  | 501
-  | 502
-  | 503
-  | 504
-  | 507
-
 /** HTTP's nearest word for each code. The body says the same thing exactly. */
-export const httpStatusOf: Readonly<Record<ErrorCode, ErrorStatus>> = {
+export const httpStatusOf = {
   'invalid-argument': 400,
   aborted: 408,
   timeout: 504,
@@ -47,4 +28,4 @@ export const httpStatusOf: Readonly<Record<ErrorCode, ErrorStatus>> = {
   'no-space': 507,
   'not-member': 410,
   internal: 500,
-}
+} as const satisfies Record<ErrorCode, number>

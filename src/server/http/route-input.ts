@@ -3,7 +3,7 @@ import type { HttpBindings } from '@hono/node-server'
 import type { Context } from 'hono'
 import type { z } from 'zod'
 import { errorText } from '../../core/base/error-text.ts'
-import { AlthingError, refusal } from '../../core/contracts/errors.ts'
+import { type AlthingError, refusal } from '../../core/contracts/errors.ts'
 import { checkedDocument } from '../../core/block/checked-document.ts'
 import { kindOf, typedText } from '../typed-text.ts'
 import { streamedBody } from './request-body.ts'
@@ -133,7 +133,7 @@ function parseTexts(
 }
 
 function refused(field: string, message: string): AlthingError {
-  return new AlthingError('invalid-argument', message, { outcome: 'none', details: { field } })
+  return refusal('invalid-argument', message, { field })
 }
 
 function tooLarge(bytesMax: number): AlthingError {

@@ -28,13 +28,25 @@ export class NodeMetrics extends MetricRegistry {
   /** Of this process, once it is started. */
   readonly operations = new OperationMeter()
   readonly doors = new DoorMeter()
-  readonly #proposals: Counter
-  readonly #reads: Counter
-  readonly #leaderChanges: Counter
-  readonly #elections: Counter
-  readonly #commit: Histogram
-  readonly #apply: Histogram
-  readonly #sync: Histogram
+  readonly proposals = this.#counter('raft_proposals_total', 'Commands that this node proposed as leader')
+  readonly reads = this.#counter(
+    'raft_reads_total',
+    'Leadership checks (Raft read index) that this node requested to serve linearizable reads',
+  )
+  readonly leaderChanges = this.#counter(
+    'raft_leader_changes_total',
+    'Changes of the leader that this node saw',
+  )
+  readonly elections = this.#counter('raft_elections_total', 'Elections that this node started')
+  readonly commitSeconds = this.#histogram(
+    'raft_commit_seconds',
+    "Time from appending a batch to the leader's log until it is applied",
+  )
+  readonly applySeconds = this.#histogram(
+    'raft_apply_seconds',
+    'Time to apply a batch of committed entries to the store',
+  )
+  readonly syncSeconds = this.#histogram('disk_sync_seconds', 'Duration of disk syncs (fdatasync)')
   readonly #requests: Counter<'route' | 'method' | 'status'>
   readonly #requestSeconds: Histogram<'route' | 'method'>
   #now: NodeGauges | undefined
@@ -42,25 +54,6 @@ export class NodeMetrics extends MetricRegistry {
   constructor(options: NodeMetricsOptions) {
     super(options.labels)
     this.addCollector(() => ({ refresh: () => void (this.#now = options.gauges()) }))
-    this.#proposals = this.#counter('raft_proposals_total', 'Commands that this node proposed as leader')
-    this.#reads = this.#counter(
-      'raft_reads_total',
-      'Leadership checks (Raft read index) that this node requested to serve linearizable reads',
-    )
-    this.#leaderChanges = this.#counter(
-      'raft_leader_changes_total',
-      'Changes of the leader that this node saw',
-    )
-    this.#elections = this.#counter('raft_elections_total', 'Elections that this node started')
-    this.#commit = this.#histogram(
-      'raft_commit_seconds',
-      "Time from appending a batch to the leader's log until it is applied",
-    )
-    this.#apply = this.#histogram(
-      'raft_apply_seconds',
-      'Time to apply a batch of committed entries to the store',
-    )
-    this.#sync = this.#histogram('disk_sync_seconds', 'Duration of disk syncs (fdatasync)')
     const registers = [this.registry]
     this.#requests = new Counter({
       name: 'althing_http_requests_total',
@@ -80,34 +73,6 @@ export class NodeMetrics extends MetricRegistry {
     registerTable(this.registry, processMetrics, () => options)
     this.operations.register(this.registry)
     this.doors.register(this.registry)
-  }
-
-  proposed(commands: number): void {
-    this.#proposals.inc(commands)
-  }
-
-  readAsked(): void {
-    this.#reads.inc()
-  }
-
-  leaderChanged(): void {
-    this.#leaderChanges.inc()
-  }
-
-  electionStarted(): void {
-    this.#elections.inc()
-  }
-
-  committed(seconds: number): void {
-    this.#commit.observe(seconds)
-  }
-
-  applied(seconds: number): void {
-    this.#apply.observe(seconds)
-  }
-
-  synced(seconds: number): void {
-    this.#sync.observe(seconds)
   }
 
   requestAnswered(route: string, method: string, status: number, seconds: number): void {

@@ -2,7 +2,7 @@ import type { PrincipalRef } from '../../../cluster/access/principal.ts'
 import { assert } from '../../../core/base/assert.ts'
 import { keptStorage } from '../../../core/base/async-context.ts'
 import type { Blobs } from '../../../core/contracts/blobs.ts'
-import { AlthingError } from '../../../core/contracts/errors.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
 import type { Log } from '../../../core/contracts/log.ts'
 import type { ShardAdmin } from '../../../core/contracts/shards.ts'
 import type {
@@ -47,13 +47,7 @@ export function isForReader(): boolean {
 export function currentCaller(): HttpCaller {
   const caller = callers.getStore()
   if (caller === undefined)
-    throw new AlthingError(
-      'internal',
-      "internal error: the caller's identity was read outside an HTTP request",
-      {
-        outcome: 'none',
-      },
-    )
+    throw refusal('internal', "internal error: the caller's identity was read outside an HTTP request")
   return caller
 }
 

@@ -1,6 +1,6 @@
 import type { Credentials } from '../../../cluster/access/access-control.ts'
 import type { PrincipalRef } from '../../../cluster/access/principal.ts'
-import { AlthingError } from '../../../core/contracts/errors.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
 import type { Store } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { ShardedStores } from './sharded-stores.ts'
@@ -101,10 +101,9 @@ export class CallerStores {
       void closeAll(entry)
       return
     }
-    throw new AlthingError(
+    throw refusal(
       'overloaded',
       `the limit of ${callersMax} callers with requests in flight is reached; retry later`,
-      { outcome: 'none' },
     )
   }
 }

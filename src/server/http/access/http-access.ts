@@ -3,7 +3,12 @@ import type { PrincipalRef } from '../../../cluster/access/principal.ts'
 import { authorizeCommand, authorizeRead, needAny } from '../../../cluster/access/requirements.ts'
 import { equalSecrets } from '../../../cluster/access/token.ts'
 import { hostOf } from '../../../core/contracts/address.ts'
-import { AlthingError, asAlthingError, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
+import {
+  type AlthingError,
+  asAlthingError,
+  invalidArgument,
+  refusal,
+} from '../../../core/contracts/errors.ts'
 import type { RangeRequest, TxnRequest } from '../../../core/contracts/store.ts'
 import { clientRange } from '../../../core/model/system-keys.ts'
 import type { HttpCaller } from './caller-context.ts'
@@ -241,8 +246,7 @@ export class HttpAccess implements RouteGuard {
         revoked(asAlthingError(error))
       }
     })
-    const signedOut = (): void =>
-      revoked(new AlthingError('unauthenticated', 'the browser was signed out', { outcome: 'none' }))
+    const signedOut = (): void => revoked(refusal('unauthenticated', 'the browser was signed out'))
     const stopLogin = byCookie === undefined ? () => {} : this.logins.follow(byCookie, signedOut)
     return () => {
       stopFollowing()

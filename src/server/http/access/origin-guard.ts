@@ -1,4 +1,4 @@
-import { AlthingError } from '../../../core/contracts/errors.ts'
+import { type AlthingError, refusal } from '../../../core/contracts/errors.ts'
 
 const loopbackHost = /^(127(\.\d{1,3}){3}|localhost|\[::1\])(:\d{1,5})?$/i
 
@@ -44,5 +44,5 @@ function isOriginOf(origin: string, host: string): boolean {
 }
 
 function refused(message: string): AlthingError {
-  return new AlthingError('permission-denied', message, { outcome: 'none' })
+  return refusal('permission-denied', message)
 }

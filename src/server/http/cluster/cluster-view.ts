@@ -1,8 +1,7 @@
 import type { z } from 'zod'
 import type { Sent } from '../../../core/block/operation.ts'
 import type { cluster } from '../answers.ts'
-import type { NodeStatus } from '../../../cluster/node/node-status.ts'
-import type { MemberAnswer } from '../../diagnosis/member-answer.ts'
+import { leaderAmong, type MemberAnswer } from '../../diagnosis/member-answer.ts'
 import type { HttpContext } from '../http-context.ts'
 
 /** All members as they are now, each asked itself. */
@@ -32,14 +31,14 @@ export async function clusterView(
   )
   return {
     clusterId: own.clusterId,
-    leader: leaderOf(members.flatMap(({ status }) => status ?? [])),
+    leader: leaderAmong(answersOf({ members }))?.id ?? 0,
     members,
     at: context.world.clock.wallMs(),
   }
 }
 
 /** The view as what is diagnosed. */
-export function answersOf({ members }: ClusterView): MemberAnswer[] {
+export function answersOf({ members }: Pick<ClusterView, 'members'>): MemberAnswer[] {
   return members.map(({ id, address, status, clockAheadMs, roundTripMs }) => ({
     id,
     address,
@@ -47,10 +46,4 @@ export function answersOf({ members }: ClusterView): MemberAnswer[] {
     clockAheadMs,
     roundTripMs,
   }))
-}
-
-/** A deposed leader that does not know it yet has a lower term than its successor. */
-export function leaderOf(statuses: readonly NodeStatus[]): number {
-  const leaders = statuses.filter(({ role }) => role === 'leader').sort((a, b) => b.term - a.term)
-  return leaders[0]?.id ?? 0
 }

@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { AlthingError } from '../../../core/contracts/errors.ts'
+import { refusal } from '../../../core/contracts/errors.ts'
 import type { Member } from '../../../cluster/transport/peer-transport.ts'
 import * as answers from '../answers.ts'
 import type { HttpContext } from '../http-context.ts'
@@ -108,8 +108,7 @@ function nodeRoutes(http: HttpContext): Route[] {
       answer: { json: z.object({ id: z.number().int(), leading: z.number().int().optional() }) },
       handle: async ({ params }) => {
         const member = http.members.members.find((each) => each.id === params.id)
-        if (member === undefined)
-          throw new AlthingError('not-found', `there is no member ${params.id}`, { outcome: 'none' })
+        if (member === undefined) throw refusal('not-found', `there is no member ${params.id}`)
         return { id: member.id, ...((await handle(member)) as object | null) }
       },
     })
@@ -128,10 +127,9 @@ function nodeRoutes(http: HttpContext): Route[] {
       const { leader } = http.node.status()
       const from = http.members.members.find((each) => each.id === leader)
       if (from === undefined)
-        throw new AlthingError(
+        throw refusal(
           'unavailable',
           'no leader is known: an election is in progress, or the cluster has no quorum',
-          { outcome: 'none' },
         )
       if (leader !== member.id)
         await http.members.call(from, (client) => client.transferLeadership(member.id))

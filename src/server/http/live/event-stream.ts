@@ -2,9 +2,12 @@ import type { Context } from 'hono'
 import { streamSSE } from 'hono/streaming'
 import { maskedValue } from '../../../core/base/masking.ts'
 import { asAlthingError } from '../../../core/contracts/errors.ts'
+import { every } from '../../../core/contracts/every.ts'
 import { currentCaller } from '../access/caller-context.ts'
-import { heartbeats } from './heartbeats.ts'
 import type { StoreContext } from '../http-context.ts'
+
+/** Proxies close a connection that is silent for long, often after 30 s or a minute. */
+const heartbeatMs = 15_000
 
 /** One event of a stream. */
 export interface EventMessage {
@@ -32,7 +35,8 @@ export function eventStream(
     stream.onAbort(end)
     revoked.addEventListener('abort', end, { once: true })
     if (revoked.aborted) end()
-    const stopHeartbeats = heartbeats(http.world, stream)
+    const beat = (): void => void stream.write(': heartbeat\n\n').catch(() => {})
+    const heartbeats = every(http.world.timers, heartbeatMs, beat)
     try {
       let failure: unknown
       try {
@@ -46,7 +50,7 @@ export function eventStream(
       if (reason !== undefined)
         await stream.writeSSE({ event: 'error', data: JSON.stringify({ error: asAlthingError(reason) }) })
     } finally {
-      stopHeartbeats()
+      heartbeats.cancel()
       revoked.removeEventListener('abort', end)
       free()
       letGo()

@@ -1,5 +1,6 @@
 import { z } from 'zod'
-import { byteStringFromText, bytesFromText, prefixEnd } from '../../../core/base/bytes.ts'
+import { byteStringFromText, bytesFromText } from '../../../core/base/bytes.ts'
+import type { Described } from '../../../core/block/operation.ts'
 import { invalidArgument } from '../../../core/contracts/errors.ts'
 import {
   type Compare,
@@ -10,7 +11,9 @@ import {
   type TxnRequest,
 } from '../../../core/contracts/store.ts'
 import { checkedDocument } from '../../../core/block/checked-document.ts'
-import { keyValueView, type KeyValueView } from './key-value-view.ts'
+import type { txn } from '../answers.ts'
+import { prefixKeyRange } from './key-range.ts'
+import { keyValueView } from './key-value-view.ts'
 
 const key = z.string().describe('the key, as UTF-8 text')
 const text = z.string().optional().describe('the value as text')
@@ -114,8 +117,7 @@ function rangeFrom(
     throw invalidArgument(field, each, "an object with exactly one of 'key' and 'prefix'")
   if (each.prefix !== undefined) {
     if (each.end !== undefined) throw invalidArgument(field, each, "an object that has 'end' only with 'key'")
-    const start = byteStringFromText(each.prefix)
-    return { key: start, end: prefixEnd(start) ?? null }
+    return prefixKeyRange(each.prefix)
   }
   const start = byteStringFromText(each.key as string)
   return each.end === undefined ? { key: start } : { key: start, end: byteStringFromText(each.end) }
@@ -131,28 +133,14 @@ function valueFrom(
 }
 
 /** What a transaction did, as JSON. The replies stand in the order of the operations of the branch that was taken. */
-export interface TxnView {
-  readonly succeeded: boolean
-  readonly revision: number
-  readonly replies: readonly TxnReplyView[]
-}
-
-export type TxnReplyView =
-  | { readonly op: 'put'; readonly previous?: KeyValueView }
-  | { readonly op: 'delete'; readonly deleted: number; readonly previous?: readonly KeyValueView[] }
-  | {
-      readonly op: 'get'
-      readonly items: readonly KeyValueView[]
-      readonly count: number
-      readonly more: boolean
-    }
+export type TxnView = Described<typeof txn>
 
 export function txnView(reply: TxnReply): TxnView {
   const { succeeded, revision } = reply
   return { succeeded, revision, replies: reply.replies.map(replyView) }
 }
 
-function replyView(reply: TxnReply['replies'][number]): TxnReplyView {
+function replyView(reply: TxnReply['replies'][number]): TxnView['replies'][number] {
   switch (reply.op) {
     case 'put':
       return { op: 'put', previous: reply.previous === undefined ? undefined : keyValueView(reply.previous) }

@@ -10,21 +10,6 @@ import { jsonRoute, type Route } from '../route.ts'
 /** Values may be base64, which takes a third more, in JSON, which escapes. */
 const bodyBytesMax = 2 * storeLimits.txnBytesMax
 
-const reply = z.discriminatedUnion('op', [
-  z.object({ op: z.literal('put'), previous: answers.item.optional() }),
-  z.object({
-    op: z.literal('delete'),
-    deleted: z.number().int(),
-    previous: z.array(answers.item).optional(),
-  }),
-  z.object({
-    op: z.literal('get'),
-    items: z.array(answers.item),
-    count: z.number().int(),
-    more: z.boolean(),
-  }),
-])
-
 export function txnRoutes(http: StoreContext): Route[] {
   return [
     jsonRoute({
@@ -34,13 +19,7 @@ export function txnRoutes(http: StoreContext): Route[] {
       summary: 'Runs an atomic transaction: checks conditions, then applies one of two lists of operations',
       query: z.object(storeFields),
       body: { json: txnDocument, bytesMax: bodyBytesMax },
-      answer: {
-        json: z.object({
-          succeeded: z.boolean().describe('true if the `then` branch ran, false if `else` did'),
-          revision: z.number().int(),
-          replies: z.array(reply),
-        }),
-      },
+      answer: { json: answers.txn },
       handle: async ({ body, ...asked }) => {
         const txn = txnRequestFrom(body)
         if ([txn.then, txn.else].flat().some((each) => each?.op === 'put')) http.assertMayPut?.()
