@@ -4,6 +4,7 @@ import { refusal } from '../contracts/errors.ts'
 import { operationsChannel, traceOperation } from '../contracts/tracing.ts'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { openHttpTestBed } from '../../server/http/http-test-bed.test-support.ts'
+import { GatewayCounters } from '../../blocks/gateway/gateway-metrics.ts'
 import { gatewayMetrics } from '../../blocks/gateway/server/gateway-metrics.ts'
 import { metricsText } from './metrics-text.ts'
 import { parseOpenMetrics } from './openmetrics-parser.test-support.ts'
@@ -31,13 +32,11 @@ test('all metrics of a node pass the strict parser, and are those that Prometheu
 })
 
 test('all metrics of a gateway pass it too', async () => {
-  const counts = { a: 1, b: 2 }
-  const metrics = {
-    ...{ requests: 3, replies: counts, refusals: counts, failures: counts, moves: counts, retries: 0 },
-    ...{ retriesDenied: 0, hedges: 0, hedgesWon: 0, broken: 0, abandoned: 0, ejections: 0 },
-    ...{ tunnelsOpened: 0, requestsOpen: 1, tunnelsOpen: 1, sessions: 1 },
-    replyTimes: { buckets: [{ seconds: 0.1, count: 2 }], count: 3, secondsTotal: 1.5 },
-  }
+  const counters = new GatewayCounters()
+  counters.count('requests')
+  counters.countReply(200, 50)
+  counters.countRefusal('overloaded')
+  const metrics = counters.snapshot(1)
   const services = ['orders', 'users'].map((service) => ({ service, metrics, instances: [{ state: 'up' }] }))
   const { text } = await metricsText(
     gatewayMetrics(

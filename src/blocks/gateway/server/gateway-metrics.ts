@@ -1,45 +1,25 @@
 import { Registry } from 'prom-client'
 import { grouped } from '../../../core/base/grouped.ts'
 import {
-  type Durations,
   histogramValues,
   type MetricTable,
   registerMetric,
   registerTable,
   type Series,
 } from '../../../core/metrics/metric-table.ts'
-
-type Counts = Readonly<Partial<Record<string, number>>>
+import type { GatewayMetrics } from '../gateway-metrics.ts'
 
 /** What a gateway has done for one service since it started, and has open now. */
 export interface ServiceFigures {
   readonly service: string
-  readonly metrics: {
-    readonly requests: number
-    readonly replies: Counts
-    readonly refusals: Counts
-    readonly failures: Counts
-    readonly moves: Counts
-    readonly retries: number
-    readonly retriesDenied: number
-    readonly hedges: number
-    readonly hedgesWon: number
-    readonly broken: number
-    readonly abandoned: number
-    readonly ejections: number
-    readonly tunnelsOpened: number
-    readonly requestsOpen: number
-    readonly tunnelsOpen: number
-    readonly sessions: number
-    readonly replyTimes: Durations
-  }
+  readonly metrics: GatewayMetrics
   readonly instances: readonly { readonly state: string }[]
 }
 
 type Services = readonly ServiceFigures[]
 type CountsField = 'replies' | 'refusals' | 'failures' | 'moves'
 
-function byService(field: Exclude<keyof ServiceFigures['metrics'], CountsField | 'replyTimes'>) {
+function byService(field: Exclude<keyof GatewayMetrics, CountsField | 'replyTimes'>) {
   return (all: Services) => all.map(({ service, metrics }): Series => [service, metrics[field]])
 }
 
