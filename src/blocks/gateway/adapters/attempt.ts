@@ -82,6 +82,7 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
   #connection: InstanceConnection | undefined
   /** What waits for a connection. The head goes out with the beginning of the body. */
   #held: (string | Buffer)[]
+  /** The instance has been given all of the request. */
   #isWhole = false
   #switched: ReplyHead | undefined
   /** The reply has begun, or none will be waited for. */
@@ -110,11 +111,6 @@ export class Attempt implements ConnectionUser, ConnectionWaiter {
   /** Wait for `drained` before you write more. */
   get needsDrain(): boolean {
     return this.#connection === undefined || this.#connection.socket.writableNeedDrain
-  }
-
-  /** The instance has been given all of the request. */
-  get isWhole(): boolean {
-    return this.#isWhole
   }
 
   /** False: see {@link needsDrain}. */

@@ -70,10 +70,6 @@ export class BrowserSocket {
       })
   }
 
-  get isOver(): boolean {
-    return this.#isOver
-  }
-
   /** Both ends learn of it. */
   break(): void {
     this.#end(1006, '')

@@ -2,18 +2,16 @@ import { firstWhere } from '../../../core/base/first-where.ts'
 import type { KeyRange, WatchEvent } from '../../../core/contracts/store.ts'
 import { eventKey, eventRevision, isInRange, keyValueBytes, rangeEnd } from '../../../core/model/key-space.ts'
 
-const bytesMaxDefault = 32 * 1024 * 1024
+const bytesMax = 32 * 1024 * 1024
 
 /** The latest changes of a shard, by revision. It is in no snapshot, so copies differ in it, and no command may depend on it. */
 export class ShardHistory {
-  readonly #bytesMax: number
   #events: WatchEvent[] = []
   #bytes = 0
   #floor: number
 
-  constructor(floor: number, bytesMax = bytesMaxDefault) {
+  constructor(floor: number) {
     this.#floor = floor
-    this.#bytesMax = bytesMax
   }
 
   /** All changes after this revision are here. */
@@ -29,7 +27,7 @@ export class ShardHistory {
     if (last === undefined || eventRevision(last) <= revision) this.#events.push(event)
     else this.#events.splice(this.#indexAfter(revision), 0, event)
     this.#bytes += bytesOfEvent(event)
-    if (this.#bytes > this.#bytesMax)
+    if (this.#bytes > bytesMax)
       this.forget(eventRevision(this.#events[this.#events.length >> 2] as WatchEvent))
   }
 
