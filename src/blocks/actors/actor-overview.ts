@@ -4,8 +4,8 @@ import { objectFromBytes } from '../../core/base/json-bytes.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
 import { untilAborted, WaitLimit } from '../../core/contracts/waiting.ts'
-import { nameOfSegment } from '../../core/block/names.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
+import { storedNames } from '../../core/messages/stored-names.ts'
 import { actorsPrefix, type Family, type FiguresRecord } from './actor-keys.ts'
 import { findLayout, type Layout, readLayout } from './actor-listing.ts'
 import type { ActorHomeOverview, ActorKindOverview } from './actor-types.ts'
@@ -21,17 +21,11 @@ const homeTimeoutMs = 3_000
 /** Every actor type by name, in key order. */
 export async function readLayouts(store: Store, call: CallOptions = {}): Promise<Map<string, Layout>> {
   const layouts = new Map<string, Layout>()
-  const { end } = prefixRange(actorsPrefix)
-  // Jumps from name to name, over the receipts and tells of each.
-  for (let key = actorsPrefix; ; ) {
-    const [first] = (await store.range({ key, end, limit: 1, skipCount: true, keysOnly: true }, call)).kvs
-    if (first === undefined) return layouts
-    const [segment = ''] = first.key.slice(actorsPrefix.length).split('/')
-    const name = nameOfSegment(segment)
+  for (const name of await storedNames(store, actorsPrefix, call)) {
     const layout = await findLayout(store, name, call)
     if (layout !== undefined) layouts.set(name, layout)
-    key = prefixRange(`${actorsPrefix}${segment}/`).end
   }
+  return layouts
 }
 
 export async function readOverview(access: HomeAccess, call: CallOptions): Promise<ActorKindOverview[]> {

@@ -1,4 +1,4 @@
-import { putJson, recordIn } from '../../core/block/key-operations.ts'
+import { kvsOf, putJson, recordIn } from '../../core/block/key-operations.ts'
 import { ifError } from '../../core/contracts/errors.ts'
 import { pollUntil } from '../../core/contracts/waiting.ts'
 import { byteStringFromText, prefixRange, textFromByteString, textFromBytes } from '../../core/base/bytes.ts'
@@ -13,7 +13,7 @@ import { type Layout, readLayout, spanAfter, withLayout } from './actor-listing.
 import { builtIn } from './actor-parts.ts'
 import type { ActorTimer } from './collection-types.ts'
 import { viewOf } from './directory.ts'
-import { type HomeAccess, kvsOf, Locator } from './homes/locator.ts'
+import { type HomeAccess, Locator } from './homes/locator.ts'
 import { referenceIn } from './methods/large-items.ts'
 import { workEntries, type WorkEntry } from './methods/owned-work.ts'
 

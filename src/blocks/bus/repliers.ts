@@ -1,4 +1,4 @@
-import type { ProcessRecord } from '../../core/base/version.ts'
+import { type ProcessRecord, version } from '../../core/base/version.ts'
 import { anySignal } from '../../core/base/any-signal.ts'
 import { prefixRange } from '../../core/base/bytes.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
@@ -12,7 +12,6 @@ import { followRange } from '../../core/block/range-follower.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import { repliersPrefix } from './bus-keys.ts'
 import { SubjectTree } from './subject-tree.ts'
-import { version } from '../../core/base/version.ts'
 
 export interface ReplierRecord {
   readonly pattern: string

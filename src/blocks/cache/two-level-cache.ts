@@ -1,7 +1,13 @@
 import { withTimeout } from '../../core/block/call-limit.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { Backoff } from '../../core/base/backoff.ts'
-import { AlthingError, invalidArgument, refusal, isAlthingError } from '../../core/contracts/errors.ts'
+import {
+  AlthingError,
+  ifError,
+  invalidArgument,
+  isAlthingError,
+  refusal,
+} from '../../core/contracts/errors.ts'
 import type { WriteOptions } from '../../core/contracts/store.ts'
 import { abortedError, pause, settledWithin, untilAborted } from '../../core/contracts/waiting.ts'
 import type { HealthView } from '../../core/contracts/store-health.ts'
@@ -175,7 +181,8 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     try {
       return await this.#within(options, async (call) => {
         // The user's `save` may hang, but every call to the store ends.
-        if (before !== undefined) await untilAborted(this.#behind ? before : waitFor(before), call.signal)
+        if (before !== undefined)
+          await untilAborted<unknown>(this.#behind ? before : waitFor(before), call.signal)
         return await write(call)
       })
     } finally {
@@ -426,11 +433,8 @@ export class TwoLevelCache<Value> implements Cache<Value> {
     const backoff = new Backoff(world.random, writerLooks)
     const endMs = world.clock.monotonicMs() + waitTimeoutMs
     while (world.clock.monotonicMs() < endMs) {
-      const claim = await shared.claimWrite(key, call).catch((error: unknown) => {
-        // The claim's lease ended before the store saw the claim. The next try takes another.
-        if (!isAlthingError(error, 'lease-not-found')) throw error
-        return undefined
-      })
+      // If the claim's lease ended before the store saw the claim, the next try takes another.
+      const claim = await shared.claimWrite(key, call).catch(ifError('lease-not-found'))
       if (claim !== undefined) return claim
       await pause(world, backoff.nextMs(), call.signal, true)
     }
@@ -438,14 +442,8 @@ export class TwoLevelCache<Value> implements Cache<Value> {
   }
 
   #writerTimeout(key: string): AlthingError {
-    return new AlthingError(
-      'timeout',
-      `timed out after ${this.#settings.waitTimeoutMs} ms waiting for another writer of the cache key "${key}"`,
-      {
-        outcome: 'none',
-        details: { key },
-      },
-    )
+    const message = `timed out after ${this.#settings.waitTimeoutMs} ms waiting for another writer of the cache key "${key}"`
+    return refusal('timeout', message, { key })
   }
 
   #assertOpen(): void {

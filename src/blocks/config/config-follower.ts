@@ -1,3 +1,4 @@
+import { kvsOf } from '../../core/block/key-operations.ts'
 import type { StoreParts } from '../../core/block/store-parts.ts'
 import { forUpkeep } from '../../core/contracts/beat.ts'
 import { detached } from '../../core/base/async-context.ts'
@@ -134,8 +135,7 @@ export class ConfigFollower<Values> implements ConfigReader<Values> {
       { signal: this.#closing.signal },
     )
     scopes.forEach((scope, i) => {
-      const each = reply.replies[i]
-      const kv = each?.op === 'range' ? each.kvs[0] : undefined
+      const [kv] = kvsOf(reply, i)
       // The store itself has gone back (restored, or another): what it says now holds.
       if (reply.revision < (before.get(scope) ?? 0)) this.#heard.delete(scope)
       this.#take(scope, kv, reply.revision)

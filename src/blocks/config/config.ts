@@ -429,10 +429,7 @@ export class ConfigService extends Service {
     options = callOptions(options, ['limit', 'before', ...callNames])
     const { limit = 20, before, ...call } = options
     const range = historyRange(scope)
-    const end =
-      before === undefined
-        ? range.end
-        : historyKey(scope, wholeNumber('before', before, 0, Number.MAX_SAFE_INTEGER))
+    const end = before === undefined ? range.end : historyKey(scope, wholeNumber('before', before, 0))
     const request = {
       key: range.key,
       end,
@@ -532,7 +529,7 @@ export class ConfigService extends Service {
     options: CallOptions,
   ): Promise<HistoryEntry | StoredVersion> {
     if (version === 0) return emptyVersion
-    const key = historyKey(scope, wholeNumber('version', version, 0, Number.MAX_SAFE_INTEGER))
+    const key = historyKey(scope, wholeNumber('version', version, 0))
     const { signal, timeoutMs } = options
     const { kvs } = await this.#openStore.range({ key }, { signal, timeoutMs })
     if (kvs[0] !== undefined) return decodeHistoryEntry(key, kvs[0].value)

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import { jsonBytes } from '../../core/base/json-bytes.ts'
-import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
+import { AlthingError, ifError } from '../../core/contracts/errors.ts'
 import { randomId } from '../../core/block/names.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { folderOf, replaceFile } from '../../core/contracts/replace-file.ts'
@@ -34,13 +34,8 @@ export class LocalCopyFile {
 
   /** `undefined` when there is none. Rejects with `corrupt`, naming the file, when it is damaged or another service's. */
   async read(service: string): Promise<LocalCopy | undefined> {
-    let bytes: Uint8Array
-    try {
-      bytes = await this.#world.disk.read(this.#path)
-    } catch (error) {
-      if (isAlthingError(error, 'not-found')) return undefined
-      throw error
-    }
+    const bytes = await this.#world.disk.read(this.#path).catch(ifError('not-found'))
+    if (bytes === undefined) return undefined
     const copy = this.#decode(bytes)
     if (copy.service !== service) throw this.#damaged(`it belongs to the service ${copy.service}`)
     return copy

@@ -1,4 +1,6 @@
 import type { ByteString } from '../../core/base/bytes.ts'
+import { mapValues } from '../../core/base/map-values.ts'
+import { isAsRead } from '../../core/block/key-operations.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
@@ -58,7 +60,7 @@ async function rewrite(
     if (kv === undefined) return
     const value = change(kv.value)
     if (Buffer.from(kv.value).equals(value)) return
-    const compare = [{ target: 'modRevision', key, op: '=', value: kv.modRevision } as const]
+    const compare = [isAsRead(key, kv)]
     const reply = await store.txn({ compare, then: [{ op: 'put', key, value }] }, options)
     if (reply.succeeded) return
   }
@@ -93,27 +95,22 @@ class Resealer {
   }
 
   version<Version extends StoredVersion | HistoryEntry>(version: Version): Version {
-    const instances = Object.entries(version.instances).map(
-      ([instance, values]) => [instance, this.#values(values, { scope: this.#scope, instance })] as const,
+    const instances = mapValues(version.instances, (values, instance) =>
+      this.#values(values, { scope: this.#scope, instance }),
     )
-    return {
-      ...version,
-      values: this.#values(version.values, { scope: this.#scope }),
-      instances: Object.fromEntries(instances),
-    }
+    return { ...version, values: this.#values(version.values, { scope: this.#scope }), instances }
   }
 
   #values(values: StoredValues, place: Omit<SecretPlace, 'key'>): StoredValues {
-    const entries = Object.entries(values).map(([key, stored]) => {
-      if ('value' in stored) return [key, stored] as const
+    return mapValues(values, (stored, key) => {
+      if ('value' in stored) return stored
       if (stored.secret.key === this.#box.sealsWith) {
         this.#unchanged += 1
-        return [key, stored] as const
+        return stored
       }
       this.#resealed += 1
       const at = { ...place, key }
-      return [key, { secret: this.#box.seal(at, this.#box.open(at, stored.secret)) }] as const
+      return { secret: this.#box.seal(at, this.#box.open(at, stored.secret)) }
     })
-    return Object.fromEntries(entries)
   }
 }

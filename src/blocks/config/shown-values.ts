@@ -1,5 +1,4 @@
-import { differences } from './config-document.ts'
-import type { SecretPlace } from './config-document.ts'
+import { differences, type SecretPlace } from './config-document.ts'
 import type { ConfigRecord, HistoryEntry, StoredValue, StoredValues, StoredVersion } from './config-record.ts'
 import type {
   ConfigDifference,

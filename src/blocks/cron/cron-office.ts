@@ -1,5 +1,5 @@
 import { prefixRange } from '../../core/base/bytes.ts'
-import { AlthingError, ifError, refusal } from '../../core/contracts/errors.ts'
+import { AlthingError, ifError, refusal, retryableConflict } from '../../core/contracts/errors.ts'
 import type { ReadOptions, Store } from '../../core/contracts/store.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { World } from '../../core/contracts/world.ts'
@@ -155,13 +155,8 @@ export class CronOffice {
       const reply = await writeChange(this.#store, name, change, kv.modRevision)
       if (reply.succeeded) return made
     }
-    throw new AlthingError(
-      'conflict',
+    throw retryableConflict(
       `could not update schedule "${name}": all ${attemptsMax} attempts conflicted with other writers; try again`,
-      {
-        outcome: 'none',
-        retryable: true,
-      },
     )
   }
 }

@@ -1,6 +1,6 @@
 import type { RetryWish } from '../../core/retries/retry-errors.ts'
 import { decideRetry } from '../../core/retries/retry-policy.ts'
-import type { CronTimes } from './cron-times.ts'
+import { type CronTimes, timeText } from './cron-times.ts'
 import type {
   CronActive,
   CronDefinition,
@@ -9,7 +9,6 @@ import type {
   CronRecord,
   CronRunKind,
 } from './cron-types.ts'
-import { timeText } from './cron-times.ts'
 
 /** A schedule that is further ahead than this was moved there by a wrong clock. */
 const maxSkewMs = 60_000

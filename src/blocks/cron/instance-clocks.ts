@@ -1,17 +1,16 @@
 import type { LeaseParts } from '../../core/block/store-parts.ts'
 import { forUpkeep } from '../../core/contracts/beat.ts'
-import type { ProcessRecord } from '../../core/base/version.ts'
+import { type ProcessRecord, version } from '../../core/base/version.ts'
 import { withAnySignal } from '../../core/base/any-signal.ts'
 import type { ByteString } from '../../core/base/bytes.ts'
 import { objectFromBytes, jsonBytes } from '../../core/base/json-bytes.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
 import { pause, untilAborted } from '../../core/contracts/waiting.ts'
 import type { Clock, World } from '../../core/contracts/world.ts'
-import { mixBits } from '../../core/base/mix-bits.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import { onOwnLease } from '../../core/leases/own-lease.ts'
+import { hashOf } from '../../core/model/changed-keys.ts'
 import { clocksPrefix } from './cron-keys.ts'
-import { version } from '../../core/base/version.ts'
 
 /** What an instance says of itself. */
 interface ClockEntry extends Omit<ProcessRecord, 'program'> {
@@ -180,9 +179,7 @@ function sampleOf(kv: KeyValue, seenMs: number, isStored: boolean): Sample | und
   return { modRevision: kv.modRevision, baseMs: wallMs - seenMs, seenMs, isStored }
 }
 
-/** FNV-1a, mixed: by itself it keeps the order of two instances over many occurrences that differ in their last digits only. */
+/** Well mixed, so that the order of two instances changes between occurrences that differ only in their last digits. */
 function spread(text: string): number {
-  let hash = 0x811c9dc5
-  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193)
-  return mixBits(hash) >>> 0
+  return hashOf(text) >>> 0
 }

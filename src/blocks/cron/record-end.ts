@@ -1,6 +1,7 @@
+import { isAsRead } from '../../core/block/key-operations.ts'
 import type { StoreParts } from '../../core/block/store-parts.ts'
 import { isAlthingError } from '../../core/contracts/errors.ts'
-import type { Compare, Operation } from '../../core/contracts/store.ts'
+import type { Operation } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
 import { fencedTxn } from '../../core/block/fencing.ts'
@@ -47,7 +48,7 @@ async function recordOnce({ store, world, name, active, hold, end }: RecordEndOp
   if (kv === undefined) return true
   const change = new CronChange(decodeState(kv))
   if (!change.finish(active, end)) return true
-  const compare: Compare[] = [{ target: 'modRevision', key, op: '=', value: kv.modRevision }]
+  const compare = [isAsRead(key, kv)]
   const then: Operation[] = [...changeOperations(name, change), { op: 'delete', key: runKey(name, active) }]
   // A try before this one, of unknown outcome, may have given the right up here already.
   const isStored = hold.isHeld

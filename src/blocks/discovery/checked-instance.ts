@@ -1,9 +1,10 @@
 import { anySignal } from '../../core/base/any-signal.ts'
 import type { ByteString } from '../../core/base/bytes.ts'
+import { isAsRead } from '../../core/block/key-operations.ts'
 import type { StoreParts } from '../../core/block/store-parts.ts'
 import { loopFailed } from '../../core/contracts/background-failure.ts'
 import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
-import type { Compare, KeyValue, Operation } from '../../core/contracts/store.ts'
+import type { KeyValue, Operation } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
 import type { Leadership } from '../elections/election-types.ts'
 import { runActiveCheck } from './active-check.ts'
@@ -127,8 +128,7 @@ export class CheckedInstance {
     const mustGo = this.#mustGo(world.clock.monotonicMs())
     const put = encodeInstanceEntry({ ...entry, health })
     const change: Operation = mustGo ? { op: 'delete', key } : { op: 'put', key, value: put, lease: 'keep' }
-    const compare: Compare = { target: 'modRevision', key, op: '=', value: found.modRevision }
-    const reply = await leadership.txn({ compare: [compare], then: [change] })
+    const reply = await leadership.txn({ compare: [isAsRead(key, found)], then: [change] })
     return reply.succeeded && (mustGo || health === this.#tracker.health || !this.#differs(health))
   }
 

@@ -1,5 +1,6 @@
 import type { Duration } from '../../core/base/duration.ts'
-import { AlthingError, invalidArgument, refusal } from '../../core/contracts/errors.ts'
+import { isAsRead } from '../../core/block/key-operations.ts'
+import { AlthingError, invalidArgument, refusal, retryableConflict } from '../../core/contracts/errors.ts'
 import type { CallOptions, KeyValue, LeaseId, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { fenceCompare } from '../../core/block/fencing.ts'
@@ -109,14 +110,7 @@ export class HostedRegistrations {
       const written = await this.#write(key, former?.kv, entry, lease, call)
       if (written !== undefined) return instanceOf(options.service, options.id, entry, written)
     }
-    throw new AlthingError(
-      'conflict',
-      `${options.service}/${options.id} is being changed by another client; try again`,
-      {
-        outcome: 'none',
-        retryable: true,
-      },
-    )
+    throw retryableConflict(`${options.service}/${options.id} is being changed by another client; try again`)
   }
 
   /**
@@ -186,25 +180,12 @@ export class HostedRegistrations {
   ): Promise<void> {
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const { kv, entry } = await this.#own(place, call)
-      const { key, modRevision } = kv
       const value = encodeInstanceEntry(change(entry))
-      const reply = await this.#store.txn(
-        {
-          compare: [{ target: 'modRevision', key, op: '=', value: modRevision }],
-          then: [{ op: 'put', key, value, lease: 'keep' }],
-        },
-        call,
-      )
+      const put = { op: 'put', key: kv.key, value, lease: 'keep' } as const
+      const reply = await this.#store.txn({ compare: [isAsRead(kv.key, kv)], then: [put] }, call)
       if (reply.succeeded) return
     }
-    throw new AlthingError(
-      'conflict',
-      `${place.service}/${place.id} is being changed by another client; try again`,
-      {
-        outcome: 'none',
-        retryable: true,
-      },
-    )
+    throw retryableConflict(`${place.service}/${place.id} is being changed by another client; try again`)
   }
 
   async #own(place: HostedPlace, call: CallOptions): Promise<{ kv: KeyValue; entry: InstanceEntry }> {
@@ -251,7 +232,7 @@ export class HostedRegistrations {
     try {
       const reply = await this.#store.txn(
         {
-          compare: [{ target: 'modRevision', key, op: '=', value: former?.modRevision ?? 0 }],
+          compare: [isAsRead(key, former)],
           then: [{ op: 'put', key, value: encodeInstanceEntry(entry), ...(lease === 0 ? {} : { lease }) }],
         },
         call,

@@ -142,15 +142,12 @@ export class RegistrationHandle implements Registration {
 
   async deregister(options: { readonly drainFor?: Duration } = {}): Promise<void> {
     assertKnownOptions(options, ['drainFor'])
-    this.#deregistering ??= this.#deregister(options.drainFor)
-    const deregistering = this.#deregistering
-    try {
-      await deregistering
-    } catch (error) {
+    this.#deregistering ??= this.#deregister(options.drainFor).catch((error: unknown) => {
       // Another call may try again.
-      if (this.#deregistering === deregistering) this.#deregistering = undefined
+      this.#deregistering = undefined
       throw error
-    }
+    })
+    await this.#deregistering
   }
 
   close(): Promise<void> {

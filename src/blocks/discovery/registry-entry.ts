@@ -6,7 +6,7 @@ import { fenceCompare } from '../../core/block/fencing.ts'
 import { releaseQuietly } from '../../core/leases/release-quietly.ts'
 import { decodeInstanceEntry, instanceKey } from './instance-entry.ts'
 import type { SharedLeases } from './shared-leases.ts'
-import { writtenAt } from '../../core/block/key-operations.ts'
+import { kvsOf, writtenAt } from '../../core/block/key-operations.ts'
 
 export interface RegistryDependencies extends LeaseParts {
   readonly service: string
@@ -45,8 +45,7 @@ export async function enterRegistry(
         else: [{ op: 'range', key }],
       })
       if (reply.succeeded) return holdOf(reply.revision)
-      const found = reply.replies[0]
-      const existing = found?.op === 'range' ? found.kvs[0] : undefined
+      const [existing] = kvsOf(reply)
       if (existing === undefined) continue
       if (existing.createRevision !== options.formerToken) await removeFormer(dependencies, existing, options)
       else if (await moveToLease(store, existing, lease.id)) return holdOf(existing.createRevision)

@@ -161,14 +161,12 @@ export class LeaseShare implements KeptLease {
   }
 
   async release(options?: CallOptions): Promise<void> {
-    this.#released ??= this.#release(options)
-    const released = this.#released
-    try {
-      await released
-    } catch (error) {
-      if (this.#released === released) this.#released = undefined
+    this.#released ??= this.#release(options).catch((error: unknown) => {
+      // Another call may try again.
+      this.#released = undefined
       throw error
-    }
+    })
+    await this.#released
   }
 
   async #release(options?: CallOptions): Promise<void> {

@@ -2,6 +2,7 @@
 // ended commits nothing. So a collector may be paused at any point, and several may run at once.
 import { bytesFromText, type KeySpan, textFromBytes } from '../../core/base/bytes.ts'
 import { grouped } from '../../core/base/grouped.ts'
+import { pagesIn } from '../../core/block/range-pages.ts'
 import type { StoreParts } from '../../core/block/store-parts.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import { type KeyValue, limitsOf, type Store } from '../../core/contracts/store.ts'
@@ -22,7 +23,7 @@ import {
   type Pack,
 } from './records.ts'
 import { readKeys } from './store-view.ts'
-import { eachAtOnce, pagesOf } from './tree-walk.ts'
+import { eachAtOnce } from './tree-walk.ts'
 import { assertRightBlobs } from './wrong-blobs.ts'
 
 export interface CollectorParts extends StoreParts {
@@ -89,7 +90,7 @@ export class Collector {
 
   /** Each pack has its own day in the period, which spreads the writes. Without `sweptMs`, all are due. */
   async #purge(sweptMs: number, nowMs: number): Promise<void> {
-    for await (const kvs of pagesOf(this.#store, fileKeys.uploads, { signal: this.#signal }))
+    for await (const kvs of pagesIn(this.#store, fileKeys.uploads, { signal: this.#signal }))
       for (const { key, value } of kvs) {
         if (value.length === 0 || !hasRemains(decodePack(value))) continue
         const period = (atMs: number) =>
@@ -101,7 +102,7 @@ export class Collector {
   async #collect(span: KeySpan): Promise<void> {
     const signal = this.#signal
     const limit = limitsOf(this.#store.capabilities).txnOperationsMax
-    for await (const kvs of pagesOf(this.#store, span, { signal, limit })) {
+    for await (const kvs of pagesIn(this.#store, { ...span, limit }, { signal })) {
       const records = kvs.map(({ key, value }) => ({ key, ...decodeGarbage(value) }))
       const failed = await this.#free(records.flatMap(({ extents }) => extents))
       const done: string[] = []
@@ -120,7 +121,7 @@ export class Collector {
   async #empty(directory: string): Promise<void> {
     const signal = this.#signal
     const span = fileKeys.entries(directory)
-    for await (const kvs of pagesOf(this.#store, span, { signal })) {
+    for await (const kvs of pagesIn(this.#store, span, { signal })) {
       const entries = kvs.map(({ value }) => decodeEntry(value))
       for (const entry of entries) if (entry.kind === 'directory') await this.#empty(entry.id)
       const failed = await this.#free(
@@ -233,7 +234,7 @@ export class Collector {
 
   async #sweepEndedSessions(): Promise<void> {
     const signal = this.#signal
-    for await (const kvs of pagesOf(this.#store, fileKeys.sessions, { signal })) {
+    for await (const kvs of pagesIn(this.#store, fileKeys.sessions, { signal })) {
       const sessions = kvs.map(({ key }) => lastPartOf(key))
       const live = await readKeys(this.#store, sessions.map(fileKeys.liveSession), signal)
       await eachAtOnce(

@@ -3,7 +3,13 @@ import { backoffMs } from '../../core/base/backoff.ts'
 import { Batcher } from '../../core/base/batcher.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import type { StoreParts } from '../../core/block/store-parts.ts'
-import { AlthingError, asAlthingError, refusal, withOutcome } from '../../core/contracts/errors.ts'
+import {
+  AlthingError,
+  asAlthingError,
+  refusal,
+  retryableConflict,
+  withOutcome,
+} from '../../core/contracts/errors.ts'
 import { isStoreFull } from '../../core/contracts/store-reserve.ts'
 import { limitsOf, type Operation, type TxnReply } from '../../core/contracts/store.ts'
 import { pause, untilAborted } from '../../core/contracts/waiting.ts'
@@ -221,9 +227,5 @@ function slotsUsed({ waiting }: Flight, { verdicts }: Batch): number[] {
 export function contended(): AlthingError {
   const message =
     'concurrent changes to the same files or directories kept conflicting; nothing was changed, so try again'
-  return new AlthingError('conflict', message, {
-    outcome: 'none',
-    retryable: true,
-    details: { reason: 'contended' },
-  })
+  return retryableConflict(message, { reason: 'contended' })
 }

@@ -1,4 +1,5 @@
 import { InOrder } from '../../core/base/in-order.ts'
+import { pagesIn } from '../../core/block/range-pages.ts'
 import { isAlthingError, ifError } from '../../core/contracts/errors.ts'
 import type { Store } from '../../core/contracts/store.ts'
 import { ownersOf } from './blob-names.ts'
@@ -9,7 +10,7 @@ import type { FileReader } from './file-reader.ts'
 import type { FileCheck } from './file-types.ts'
 import { decodeCounter } from './quotas.ts'
 import { decodeEntry, type DirectoryEntry, type Entry, type FileEntry, sizeOf, type Span } from './records.ts'
-import { countBelow, directoriesAtOnce, eachAtOnce, pagesOf } from './tree-walk.ts'
+import { countBelow, directoriesAtOnce, eachAtOnce } from './tree-walk.ts'
 
 const problemsMax = 1_000
 /** Files that are read at the same time share the reads of their packs. */
@@ -62,7 +63,7 @@ export class FileChecker {
 
   async #directory(path: Path, { id, isCounted }: DirectoryEntry): Promise<void> {
     if (isCounted) await this.#noting(path, () => this.#counter(path, id))
-    for await (const kvs of pagesOf(this.#store, fileKeys.entries(id), { signal: this.#signal })) {
+    for await (const kvs of pagesIn(this.#store, fileKeys.entries(id), { signal: this.#signal })) {
       for (const { key, value } of kvs) {
         const inner = [...path, lastPartOf(key)]
         await this.#noting(inner, async () => this.#add(inner, decodeEntry(value)))

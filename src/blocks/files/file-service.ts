@@ -8,7 +8,7 @@ import { checkConditions, spanOf } from '../../core/contracts/blob-arguments.ts'
 import type { BlobLocation, Blobs } from '../../core/contracts/blobs.ts'
 import { byteCount, type ByteSize } from '../../core/contracts/byte-size.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
-import { invalidArgument, isAlthingError, refusal, ifError } from '../../core/contracts/errors.ts'
+import { ifError, invalidArgument, isAlthingError, refusal, unchanged } from '../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../core/contracts/known-options.ts'
 import { beginOperation, bytesAttribute } from '../../core/contracts/tracing.ts'
 import { closedOr, untilAborted } from '../../core/contracts/waiting.ts'
@@ -52,7 +52,7 @@ import type {
   WriteFileOptions,
 } from './file-types.ts'
 import { FileWriter } from './file-writer.ts'
-import { FileWrites, unchanged } from './file-writes.ts'
+import { FileWrites } from './file-writes.ts'
 import {
   claimFile,
   directoryAt,

@@ -1,6 +1,6 @@
 import { unlessTruncated } from '../../core/contracts/truncated-upload.ts'
 import type { BlobFence } from '../../core/contracts/blobs.ts'
-import { isAlthingError, withOutcome } from '../../core/contracts/errors.ts'
+import { isAlthingError, unchanged } from '../../core/contracts/errors.ts'
 import { annotate, bytesAttribute } from '../../core/contracts/tracing.ts'
 import type { World } from '../../core/contracts/world.ts'
 import type { BlobSpace } from './blob-space.ts'
@@ -135,9 +135,4 @@ function tailToJoin(extents: readonly Extent[], bytesMax: number): readonly Exte
     bytes += length
   }
   return extents.slice(extents.length - count)
-}
-
-/** Whatever became of this step, the file is as it was. */
-export function unchanged(error: unknown): never {
-  throw isAlthingError(error) ? withOutcome(error, 'none') : error
 }

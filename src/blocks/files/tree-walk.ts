@@ -1,5 +1,5 @@
-import type { KeySpan } from '../../core/base/bytes.ts'
-import type { KeyValue, Store } from '../../core/contracts/store.ts'
+import { pagesIn } from '../../core/block/range-pages.ts'
+import type { Store } from '../../core/contracts/store.ts'
 import { fileKeys } from './file-keys.ts'
 import type { Totals } from './quotas.ts'
 import { decodeEntry, sizeOf } from './records.ts'
@@ -8,40 +8,23 @@ interface WalkOptions {
   readonly signal: AbortSignal
   /** Default: each page at its own moment. */
   readonly revision?: number
-  readonly limit?: number
 }
 
 /** A walk waits for the store, not for the processor. */
 export const directoriesAtOnce = 32
 
-/** A range of any size, a page at a time. No page is empty. */
-export async function* pagesOf(
-  store: Store,
-  { key, end }: KeySpan,
-  { signal, revision, limit = 1_000 }: WalkOptions,
-): AsyncGenerator<readonly KeyValue[]> {
-  for (let from = key; ; ) {
-    const { kvs, more } = await store.range({ key: from, end, limit, skipCount: true, revision }, { signal })
-    const last = kvs.at(-1)
-    if (last === undefined) return
-    yield kvs
-    if (!more) return
-    from = `${last.key}\u0000`
-  }
-}
-
 /** Of all that is below a directory. It stops early once it has seen more than `maxNames`. */
 export async function countBelow(
   store: Store,
   directory: string,
-  options: WalkOptions,
+  { signal, revision }: WalkOptions,
   maxNames = Infinity,
 ): Promise<Totals> {
   let [bytes, names] = [0, 0]
   const limit = Math.min(maxNames + 1, 1_000)
   for (const left = [directory]; left.length > 0 && names <= maxNames; ) {
     const count = async (id: string): Promise<void> => {
-      for await (const kvs of pagesOf(store, fileKeys.entries(id), { ...options, limit })) {
+      for await (const kvs of pagesIn(store, { ...fileKeys.entries(id), limit, revision }, { signal })) {
         names += kvs.length
         for (const entry of kvs.map(({ value }) => decodeEntry(value))) {
           if (entry.kind === 'file') bytes += sizeOf(entry.extents)

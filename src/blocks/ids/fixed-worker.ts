@@ -1,5 +1,5 @@
 import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
-import { isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { ifError, refusal } from '../../core/contracts/errors.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { replaceFile } from '../../core/contracts/replace-file.ts'
 import type { IdWindow } from '../../protocols/snowflake/sequence.ts'
@@ -58,13 +58,9 @@ export class FixedWorker implements TenureSource {
   }
 
   async #read(directory: string): Promise<number> {
-    let text: string
-    try {
-      text = textFromBytes(await this.#world.disk.read(`${directory}/${markFile}`))
-    } catch (error) {
-      if (isAlthingError(error, 'not-found')) return 0
-      throw error
-    }
+    const bytes = await this.#world.disk.read(`${directory}/${markFile}`).catch(ifError('not-found'))
+    if (bytes === undefined) return 0
+    const text = textFromBytes(bytes)
     const mark = /^\d{1,15}\n$/.test(text) ? Number(text) : Number.NaN
     if (Number.isSafeInteger(mark)) return mark
     throw refusal('corrupt', `${directory}/${markFile} is damaged, or was written by an incompatible version`)

@@ -1,3 +1,4 @@
+import { kvsOf, putJson } from '../../core/block/key-operations.ts'
 import { invalidArgument, refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions } from '../../core/contracts/store.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
@@ -19,7 +20,7 @@ import {
   type SnowflakeTimeOptions,
 } from './snowflake-types.ts'
 import { Uuids } from './uuids.ts'
-import { decodeLayout, encodeRecord, WorkerKeys } from './worker-records.ts'
+import { decodeLayout, WorkerKeys } from './worker-records.ts'
 import { assertKnownOptions, callNames, callOptions } from '../../core/contracts/known-options.ts'
 
 /** The engine guarantees that unique IDs need. Uniqueness does not depend on leases expiring on time. */
@@ -175,14 +176,13 @@ export class IdService extends Service {
       const reply = await this.store.txn(
         {
           compare: [{ target: 'createRevision', key: keys.layout, op: '=', value: 0 }],
-          then: [{ op: 'put', key: keys.layout, value: encodeRecord(layout) }],
+          then: [putJson(keys.layout, layout)],
           else: [{ op: 'range', key: keys.layout }],
         },
         options,
       )
       if (reply.succeeded) return
-      const [found] = reply.replies
-      const kv = found?.op === 'range' ? found.kvs[0] : undefined
+      const [kv] = kvsOf(reply)
       if (kv === undefined) continue
       const kept = decodeLayout(kv)
       if (JSON.stringify(kept) !== JSON.stringify(layout)) throw layoutConflict(namespace, kept, layout)

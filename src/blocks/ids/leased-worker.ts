@@ -1,3 +1,4 @@
+import { kvsOf, putJson, writtenAt } from '../../core/block/key-operations.ts'
 import type { StoreParts } from '../../core/block/store-parts.ts'
 import { AlthingError, isAlthingError } from '../../core/contracts/errors.ts'
 import type { CallOptions, Store } from '../../core/contracts/store.ts'
@@ -7,7 +8,7 @@ import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import { randomId } from '../../core/block/names.ts'
 import type { IdWindow } from '../../protocols/snowflake/sequence.ts'
 import type { Tenure } from './tenure.ts'
-import { decodeMark, encodeRecord } from './worker-records.ts'
+import { decodeMark, type WorkerMark } from './worker-records.ts'
 
 export interface LeasedWorkerOptions extends StoreParts {
   readonly lease: KeptLease
@@ -107,8 +108,8 @@ export class LeasedWorker implements Tenure {
       store,
       { key: heldKey, token: this.token },
       {
-        compare: [{ target: 'modRevision', key: markKey, op: '=', value: this.#markRevision }],
-        then: [{ op: 'put', key: markKey, value: encodeRecord({ until, token: this.token, nonce }) }],
+        compare: [writtenAt(markKey, this.#markRevision)],
+        then: [putJson(markKey, { until, token: this.token, nonce } satisfies WorkerMark)],
         else: [{ op: 'range', key: markKey }],
       },
       options,
@@ -120,8 +121,7 @@ export class LeasedWorker implements Tenure {
       this.#unanswered = []
       return true
     }
-    const [found] = replies
-    const mark = found?.op === 'range' ? found.kvs[0] : undefined
+    const [mark] = kvsOf({ replies })
     const earlier = this.#unanswered.filter((each) => each !== nonce)
     if (mark === undefined || !earlier.includes(decodeMark(mark).nonce)) throw this.#stale()
     this.#markRevision = mark.modRevision

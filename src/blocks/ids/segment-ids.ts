@@ -1,4 +1,5 @@
 import { detached } from '../../core/base/async-context.ts'
+import { kvsOf, writtenAt } from '../../core/block/key-operations.ts'
 import { durationArgument } from '../../core/contracts/duration-argument.ts'
 import { bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import type { Duration } from '../../core/base/duration.ts'
@@ -201,7 +202,7 @@ export class SegmentIds {
       }
       const reply = await this.#parts.store.txn(
         {
-          compare: [{ target: 'modRevision', key: this.#key, op: '=', value: revision }],
+          compare: [writtenAt(this.#key, revision)],
           then: [{ op: 'put', key: this.#key, value: bytesFromText(String(end)) }],
           else: [{ op: 'range', key: this.#key }],
         },
@@ -211,8 +212,7 @@ export class SegmentIds {
         this.#known = { revision: reply.revision, next: end }
         return { first, end }
       }
-      const [found] = reply.replies
-      const kv = found?.op === 'range' ? found.kvs[0] : undefined
+      const [kv] = kvsOf(reply)
       const stored = kv === undefined ? next : nextIn(kv)
       // A store that has lost writes can be behind this process.
       const isAhead = next > stored && next !== this.#start

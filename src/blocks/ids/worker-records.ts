@@ -1,4 +1,4 @@
-import { objectFromBytes, jsonBytes } from '../../core/base/json-bytes.ts'
+import { objectFromBytes } from '../../core/base/json-bytes.ts'
 import { AlthingError, refusal } from '../../core/contracts/errors.ts'
 import type { KeyValue } from '../../core/contracts/store.ts'
 import { keySegment } from '../../core/block/names.ts'
@@ -66,10 +66,6 @@ function digits(index: number): string {
 /** The worker of a key under {@link WorkerKeys.heldPrefix} or {@link WorkerKeys.markPrefix}. */
 export function workerOfKey(key: string): number {
   return Number(key.slice(-5))
-}
-
-export function encodeRecord(record: WorkerMark | SnowflakeLayout | readonly WorkerTenure[]): Uint8Array {
-  return jsonBytes(record)
 }
 
 export function decodeMark(kv: KeyValue): WorkerMark {

@@ -12,7 +12,7 @@ import { flattened } from '../../core/base/flattened.ts'
 import { WaitLimit, abortedError, pause, untilAborted } from '../../core/contracts/waiting.ts'
 import { ExclusiveHold } from '../../core/block/exclusive-hold.ts'
 import { fenceCompare, type Fence } from '../../core/block/fencing.ts'
-import { isAbsent } from '../../core/block/key-operations.ts'
+import { isAbsent, kvsOf } from '../../core/block/key-operations.ts'
 import { ArrivalIds } from './arrival-id.ts'
 import { AwakeWaiters } from './awake-waiters.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
@@ -287,11 +287,8 @@ export class LockQueue {
       else: places.map(({ fence }) => ({ op: 'range', key: fence.key, keysOnly: true })),
     })
     if (reply.succeeded) return true
-    for (const [i, { line, fence }] of places.entries()) {
-      const found = reply.replies[i]
-      if (found?.op !== 'range' || found.kvs[0]?.createRevision !== fence.token)
-        throw placeLost(line.what, undefined)
-    }
+    for (const [i, { line, fence }] of places.entries())
+      if (kvsOf(reply, i)[0]?.createRevision !== fence.token) throw placeLost(line.what, undefined)
     await Promise.all(places.map((place) => place.look()))
     return false
   }

@@ -1,7 +1,7 @@
 import { withTurn } from '../../core/block/with-turn.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
 import { equalBytes, bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
-import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { AlthingError, isAlthingError, refusal, retryableConflict } from '../../core/contracts/errors.ts'
 import type { KeyValue, Operation, ReadOptions, Store } from '../../core/contracts/store.ts'
 import { type Codec, jsonCodec } from '../../core/store/codecs.ts'
 import { compareAndWrite, type WriteOptions } from '../../core/block/compare-and-write.ts'
@@ -135,14 +135,9 @@ export class AtomicValue<T> {
         if (await this.setIfRevision(state?.revision ?? 0, next, options)) return next
         await untilAborted(turn(`update ${key}`), options.signal)
       }
-      throw new AlthingError(
-        'conflict',
+      throw retryableConflict(
         `could not update atomic value "${this.name}" in ${updatesMax} attempts because of concurrent writes`,
-        {
-          outcome: 'none',
-          retryable: true,
-          details: { name: this.name },
-        },
+        { name: this.name },
       )
     })
   }

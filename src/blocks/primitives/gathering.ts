@@ -2,9 +2,10 @@ import { withAnySignal } from '../../core/base/any-signal.ts'
 import { type ByteString, type KeySpan } from '../../core/base/bytes.ts'
 import { createDeferred, type Deferred } from '../../core/base/deferred.ts'
 import { objectFromBytes, jsonBytes } from '../../core/base/json-bytes.ts'
+import { isAsRead, kvsOf, writtenAt } from '../../core/block/key-operations.ts'
 import type { StoreParts } from '../../core/block/store-parts.ts'
 import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
-import type { Compare, KeyValue } from '../../core/contracts/store.ts'
+import type { KeyValue } from '../../core/contracts/store.ts'
 import { pause, untilAborted, type WaitLimit } from '../../core/contracts/waiting.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import { lostError } from '../../core/leases/loss-cause.ts'
@@ -102,9 +103,7 @@ export class Gathering {
       ],
     })
     this.#token = reply.revision
-    const line = reply.replies[1]
-    const others = line?.op === 'range' ? line.kvs : []
-    const other = others.find((kv) => decode(kv)?.parties !== parties)
+    const other = kvsOf(reply, 1).find((kv) => decode(kv)?.parties !== parties)
     if (other === undefined) return
     throw refusal(
       'conflict',
@@ -167,9 +166,7 @@ export class Gathering {
     const { store, parties } = this.#options
     try {
       await store.txn({
-        compare: complete.map(
-          (kv): Compare => ({ target: 'modRevision', key: kv.key, op: '=', value: kv.modRevision }),
-        ),
+        compare: complete.map((kv) => isAsRead(kv.key, kv)),
         then: complete.map((kv, index) => ({
           op: 'put' as const,
           key: kv.key,
@@ -194,14 +191,13 @@ export class Gathering {
       if (this.#token === 0 || !lease.isValid) return undefined
       const reply = await store.txn(
         {
-          compare: [{ target: 'modRevision', key: this.#key, op: '=', value: this.#token }],
+          compare: [writtenAt(this.#key, this.#token)],
           then: [{ op: 'delete', key: this.#key }],
           else: [{ op: 'range', key: this.#key }],
         },
         { timeoutMs: cleanupTimeoutMs },
       )
-      const [read] = reply.replies
-      const own = read?.op === 'range' ? read.kvs[0] : undefined
+      const [own] = kvsOf(reply)
       return own === undefined ? undefined : passageOf(own)
     } catch {
       // Its lease takes it away.

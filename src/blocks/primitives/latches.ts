@@ -1,13 +1,13 @@
 import { prefixRange } from '../../core/base/bytes.ts'
 import type { Duration } from '../../core/base/duration.ts'
 import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
-import { AlthingError, refusal } from '../../core/contracts/errors.ts'
+import { AlthingError, refusal, retryableConflict } from '../../core/contracts/errors.ts'
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
 import type { Compare, KeyValue, Operation, ReadOptions } from '../../core/contracts/store.ts'
 import { untilAborted } from '../../core/contracts/waiting.ts'
 import { wholeNumber } from '../../core/contracts/whole-number.ts'
 import type { Requirements } from '../../core/block/guarantees.ts'
-import { readKeys } from '../../core/block/key-operations.ts'
+import { isAsRead, kvsOf, readKeys } from '../../core/block/key-operations.ts'
 import { keySegment, leaseTtlMs } from '../../core/block/names.ts'
 import { Service, type ServiceOptions } from '../../core/block/service.ts'
 import {
@@ -88,8 +88,7 @@ export class Latches extends Service {
     )
     if (reply.succeeded) return true
     if (lease !== 0) await this.store.revokeLease(lease, call)
-    const [read] = reply.replies
-    const found = read?.op === 'range' ? read.kvs[0] : undefined
+    const [found] = kvsOf(reply)
     if (found !== undefined && decode(found).initial === count) return false
     throw refusal('conflict', `latch "${name}" already exists with a different count`, { name })
   }
@@ -186,7 +185,7 @@ export class Latches extends Service {
       if (party !== undefined) return state.count
       const next = countedDown(state, by)
       const compare: Compare[] = [
-        { target: 'modRevision', key, op: '=', value: latch?.modRevision ?? 0 },
+        isAsRead(key, latch),
         { target: 'createRevision', key: partyKey, op: '=', value: 0 },
       ]
       const mark: Operation = { op: 'put', key: partyKey, value: new Uint8Array(0), lease: latch?.lease ?? 0 }
@@ -194,13 +193,8 @@ export class Latches extends Service {
       const reply = await writeTxn(this.store, request, options)
       if (reply.succeeded) return next.count
     }
-    throw new AlthingError(
-      'conflict',
+    throw retryableConflict(
       `could not update latch "${name}" in ${attemptsMax} attempts because of concurrent writes`,
-      {
-        outcome: 'none',
-        retryable: true,
-      },
     )
   }
 }

@@ -1,8 +1,9 @@
-import { type ByteString, prefixEnd, prefixRange } from '../../core/base/bytes.ts'
+import { type ByteString, prefixRange } from '../../core/base/bytes.ts'
 import { objectFromBytes } from '../../core/base/json-bytes.ts'
 import { refusal } from '../../core/contracts/errors.ts'
 import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
 import { nameOfSegment } from '../../core/block/names.ts'
+import { storedSegments } from '../../core/messages/stored-names.ts'
 import { ownersPrefix, SessionKeys } from './session-keys.ts'
 import type { OwnerEntry } from './session-store.ts'
 import { assertKnownOptions, callOptions } from '../../core/contracts/known-options.ts'
@@ -46,18 +47,10 @@ export class SessionOverview {
     return listing(async () => {
       options = callOptions(options)
       const counts: SessionCount[] = []
-      const { end } = prefixRange(ownersPrefix)
-      for (let from: string | undefined = ownersPrefix; from !== undefined; ) {
-        const { kvs } = await this.#store.range(
-          { key: from, end, limit: 1, skipCount: true, keysOnly: true },
-          options,
-        )
-        const segment = kvs[0]?.key.slice(ownersPrefix.length).split('/')[0]
-        if (segment === undefined) break
+      for (const segment of await storedSegments(this.#store, ownersPrefix, options)) {
         const own = prefixRange(`${ownersPrefix}${segment}/`)
         const { count } = await this.#store.range({ ...own, countOnly: true }, options)
         counts.push({ name: nameOfSegment(segment), sessions: count })
-        from = prefixEnd(own.key)
       }
       return counts
     })

@@ -1,4 +1,4 @@
-import type { ProcessRecord } from '../../core/base/version.ts'
+import { type ProcessRecord, version } from '../../core/base/version.ts'
 import { anySignal } from '../../core/base/any-signal.ts'
 import { equalBytes, bytesFromText, textFromBytes } from '../../core/base/bytes.ts'
 import { jsonBytes, objectFromBytes } from '../../core/base/json-bytes.ts'
@@ -11,12 +11,11 @@ import { retry } from '../../core/contracts/waiting.ts'
 import type { LeaseShare, SharedLeases } from '../discovery/shared-leases.ts'
 import { type Fence, fenceCompare } from '../../core/block/fencing.ts'
 import type { EntryLeases } from '../../core/leases/entry-leases.ts'
-import { writtenAt } from '../../core/block/key-operations.ts'
+import { kvsOf, writtenAt } from '../../core/block/key-operations.ts'
 import { randomId } from '../../core/block/names.ts'
 import { followRange } from '../../core/block/range-follower.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import type { SessionKeys } from './session-keys.ts'
-import { version } from '../../core/base/version.ts'
 
 /** What a session is while no worker has it in memory. */
 export interface SessionRecord {
@@ -158,8 +157,7 @@ export class SessionStore {
       isClean = reply.succeeded
       if (isClean) return true
       // An earlier try may have done it.
-      const [found] = reply.replies
-      const kv = found?.op === 'range' ? found.kvs[0] : undefined
+      const [kv] = kvsOf(reply)
       return kv !== undefined && equalBytes(kv.value, value)
     } catch (error) {
       if (isUnstorable(error)) await this.end(id, { fence, share })
@@ -235,8 +233,7 @@ export class SessionStore {
     }
     try {
       const reply = await this.#txn(async () => request)
-      const last = reply.replies.at(-1)
-      const kv = last?.op === 'range' ? last.kvs[0] : undefined
+      const [kv] = kvsOf(reply, -1)
       if (kv !== undefined && equalBytes(kv.value, value))
         return { share, fence: { key, token: kv.createRevision } }
       share.giveBack()

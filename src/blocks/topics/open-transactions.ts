@@ -4,7 +4,7 @@ import { isAlthingError, ifError } from '../../core/contracts/errors.ts'
 import type { Log, Partition, TransactionMarker } from '../../core/contracts/log.ts'
 import type { CallOptions, KeyValue, Store } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
-import { deleteKey, isAbsent, putJson, readKeys, recordIn } from '../../core/block/key-operations.ts'
+import { deleteKey, isAbsent, kvsOf, putJson, readKeys, recordIn } from '../../core/block/key-operations.ts'
 import { randomId } from '../../core/block/names.ts'
 import { readWholeRange } from '../../core/block/range-pages.ts'
 import { storeIdKey, writerKeys, writersPrefix } from './topic-keys.ts'
@@ -28,8 +28,8 @@ export async function newWriterId(store: Store, world: World, call: CallOptions)
     then: [putJson(storeIdKey, id.slice(0, 12)), read],
     else: [read],
   }
-  const reply = (await store.txn(request, call)).replies.at(-1)
-  return `${recordIn<string>((reply?.op === 'range' ? reply.kvs[0] : undefined) as KeyValue)}@${id}`
+  const [stored] = kvsOf(await store.txn(request, call), -1)
+  return `${recordIn<string>(stored as KeyValue)}@${id}`
 }
 
 /** Ends the open transactions of a partition that are decided, or whose writer is dead. Never rejects: the caller comes again. */

@@ -3,7 +3,7 @@ import { asAlthingError, isAlthingError, withOutcome } from '../../core/contract
 import { type Log, logLimits, type NewRecord } from '../../core/contracts/log.ts'
 import { recordBytes } from '../../core/contracts/log-arguments.ts'
 import type { CallOptions, TxnReply } from '../../core/contracts/store.ts'
-import { deleteKey, isPresent, putJson, recordIn } from '../../core/block/key-operations.ts'
+import { deleteKey, isPresent, kvsOf, putJson, recordIn } from '../../core/block/key-operations.ts'
 import type { KeptLease } from '../../core/leases/kept-lease.ts'
 import { inChunks } from '../../core/messages/in-chunks.ts'
 import { type Decision, newWriterId, writeMarkers } from './open-transactions.ts'
@@ -125,8 +125,7 @@ export class TransactionWriter {
       store.txn({ then: [deleteKey(keys.alive), { op: 'range', key: keys.decision }] })
     const reply = await throughOutages(world, closing, end, settleMs).catch(() => undefined)
     void this.#retire()
-    const read = reply?.replies[1]
-    const decision = read?.op === 'range' ? read.kvs[0] : undefined
+    const decision = reply && kvsOf(reply, 1)[0]
     // Without the key it was swept, and nobody can tell any more.
     if (decision === undefined) throw withOutcome(asAlthingError(failure), 'unknown')
     return recordIn<Decision>(decision).transaction === this.#transaction ? decision.modRevision : undefined

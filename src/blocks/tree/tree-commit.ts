@@ -1,17 +1,17 @@
 /** Plans on linearizable reads, for callers that have no copy of the store: two rounds for each change. */
 import { untilAborted } from '../../core/contracts/waiting.ts'
 import { withTurn } from '../../core/block/with-turn.ts'
-import { AlthingError, isAlthingError, refusal } from '../../core/contracts/errors.ts'
+import { isAlthingError, refusal, retryableConflict } from '../../core/contracts/errors.ts'
 import { writeTxn } from '../../core/contracts/fenced-txn.ts'
-import type {
-  CallOptions,
-  LeaseId,
-  Operation,
-  ReadOptions,
-  Store,
-  WriteOptions,
+import {
+  type CallOptions,
+  type LeaseId,
+  limitsOf,
+  type Operation,
+  type ReadOptions,
+  type Store,
+  type WriteOptions,
 } from '../../core/contracts/store.ts'
-import { limitsOf } from '../../core/contracts/store.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { nodeFrom, type PathRead, pathRead } from './tree-node.ts'
 import { stateRange, childrenRange, nodeKey, parentOf } from './tree-path.ts'
@@ -101,14 +101,9 @@ async function commitInTurn(
     // The name of a sequential node may have been taken by hand: the next round reads it too.
     paths = [...new Set([...named, ...made])]
   }
-  throw new AlthingError(
-    'conflict',
+  throw retryableConflict(
     `could not change the tree nodes in ${attemptsMax} attempts because of concurrent writes`,
-    {
-      outcome: 'none',
-      retryable: true,
-      details: { paths },
-    },
+    { paths },
   )
 }
 

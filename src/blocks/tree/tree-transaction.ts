@@ -6,7 +6,8 @@
  */
 import type { ByteString } from '../../core/base/bytes.ts'
 import { jsonBytes } from '../../core/base/json-bytes.ts'
-import type { Compare, KeyValue, Operation } from '../../core/contracts/store.ts'
+import { isAsRead } from '../../core/block/key-operations.ts'
+import type { Compare, Operation } from '../../core/contracts/store.ts'
 import { counterFrom, encodeCounter, type Numbering } from '../../core/model/wide-txn.ts'
 import {
   cversionOf,
@@ -117,13 +118,13 @@ function guardNode({ compare }: TreeTransaction, draft: Draft): void {
   const { path, read, stored, isDeleted } = draft
   const key = nodeKey(path)
   // A node that takes the place of another reckons its version from that of the key.
-  if (draft.isPinned || (isDeleted && draft.node !== undefined)) compare.push(unchanged(key, read.node))
+  if (draft.isPinned || (isDeleted && draft.node !== undefined)) compare.push(isAsRead(key, read.node))
   else if (path !== '/')
     compare.push({ target: 'createRevision', key, op: '=', value: read.node?.createRevision ?? 0 })
   if (stored === undefined) return
-  compare.push(unchanged(noteKey(path, 'facts'), read.facts))
+  compare.push(isAsRead(noteKey(path, 'facts'), read.facts))
   if (isDeleted || draft.isNew || draft.isCounterPinned)
-    compare.push(unchanged(counterKey(path), read.counter))
+    compare.push(isAsRead(counterKey(path), read.counter))
 }
 
 function writeNode({ then }: TreeTransaction, draft: Draft, node: TreeNode): void {
@@ -161,7 +162,7 @@ function writeChildren(txn: TreeTransaction, draft: Draft, node: TreeNode, commu
   }
   const key = counterKey(path)
   const { counter: before } = read
-  if (before === undefined || !commutes) txn.compare.push(unchanged(key, before))
+  if (before === undefined || !commutes) txn.compare.push(isAsRead(key, before))
   else txn.compare.push({ target: 'value', key, op: '=', value: before.value })
   const madeFor = counterFrom(before).at
   if (mayCommute && births === 1 && before !== undefined && madeFor !== undefined) {
@@ -205,8 +206,4 @@ function writeSteps({ then, numbered }: TreeTransaction, plan: TreePlan, isWide:
     then.push({ op: 'put', key: keyOf(part), value: bytes, lease: highest.node.lease })
   }
   if (isWide) then.push({ op: 'delete', key: keyOf(parts), end: `${first}.` })
-}
-
-function unchanged(key: ByteString, kv: KeyValue | undefined): Compare {
-  return { target: 'modRevision', key, op: '=', value: kv?.modRevision ?? 0 }
 }

@@ -1,7 +1,8 @@
-import { AlthingError } from '../contracts/errors.ts'
+import { retryableConflict } from '../contracts/errors.ts'
 import { writeTxn } from '../contracts/fenced-txn.ts'
-import type { Compare, Fence, KeyValue, Operation, Store, WriteOptions } from '../contracts/store.ts'
+import type { Fence, KeyValue, Operation, Store, WriteOptions } from '../contracts/store.ts'
 import { untilAborted } from '../contracts/waiting.ts'
+import { isAsRead, kvsOf } from './key-operations.ts'
 import { withTurn } from './with-turn.ts'
 
 export type { WriteOptions }
@@ -33,23 +34,16 @@ export async function compareAndWrite<T>(
   return await withTurn(store, async (turn) => {
     for (let attempts = 1; attempts <= attemptsMax; attempts++) {
       const { write, result } = change(found)
-      const compare: Compare = { target: 'modRevision', key, op: '=', value: found?.modRevision ?? 0 }
       const then = write === undefined ? [] : [write]
       const otherwise = [{ op: 'range' as const, key }]
-      const reply = await writeTxn(store, { compare: [compare], then, else: otherwise }, options)
+      const reply = await writeTxn(store, { compare: [isAsRead(key, found)], then, else: otherwise }, options)
       if (reply.succeeded) return { result, revision: reply.revision, attempts }
-      const [read] = reply.replies
-      found = read?.op === 'range' ? read.kvs[0] : undefined
+      found = kvsOf(reply)[0]
       await untilAborted(turn(key), options.signal)
     }
-    throw new AlthingError(
-      'conflict',
+    throw retryableConflict(
       `could not update ${key}: all ${attemptsMax} attempts conflicted with other writes`,
-      {
-        outcome: 'none',
-        retryable: true,
-        details: { key },
-      },
+      { key },
     )
   })
 }

@@ -3,7 +3,15 @@ import { type ByteString, textFromBytes } from '../base/bytes.ts'
 import { parseExactJson } from '../base/exact-json.ts'
 import { jsonBytes } from '../base/json-bytes.ts'
 import { refusal } from '../contracts/errors.ts'
-import type { CallOptions, Compare, KeyValue, LeaseId, Operation, Store } from '../contracts/store.ts'
+import type {
+  CallOptions,
+  Compare,
+  KeyValue,
+  LeaseId,
+  Operation,
+  Store,
+  TxnReply,
+} from '../contracts/store.ts'
 
 export function putJson(key: ByteString, value: unknown, lease?: LeaseId): Operation {
   return { op: 'put', key, value: jsonBytes(value), lease }
@@ -18,12 +26,23 @@ export function writtenAt(key: ByteString, revision: number): Compare {
   return { target: 'modRevision', key, op: '=', value: revision }
 }
 
+/** The key is still as a read found it: unchanged, or still absent. */
+export function isAsRead(key: ByteString, found: Pick<KeyValue, 'modRevision'> | undefined): Compare {
+  return writtenAt(key, found?.modRevision ?? 0)
+}
+
 export function isAbsent(key: ByteString): Compare {
   return writtenAt(key, 0)
 }
 
 export function isPresent(key: ByteString): Compare {
   return { target: 'version', key, op: '>', value: 0 }
+}
+
+/** The keys that one of a transaction's reads has found. A negative index counts from the end. */
+export function kvsOf({ replies }: Pick<TxnReply, 'replies'>, index = 0): readonly KeyValue[] {
+  const reply = replies.at(index)
+  return reply?.op === 'range' ? reply.kvs : []
 }
 
 /** A record that the block itself wrote. */

@@ -1,18 +1,9 @@
-import type { ByteString } from '../base/bytes.ts'
 import type { KeyRange, KeyValue, RangeRequest, ReadOptions, Store } from '../contracts/store.ts'
 
-/** The whole of a range at one revision, in as many reads as the bound on a reply asks for. */
+/** The whole of a range at one revision, in as many reads as it needs. `limit` bounds each read, not the result. */
 export async function readWholeRange(
-  store: Store,
-  request: {
-    readonly key: ByteString
-    readonly end: ByteString
-    readonly keysOnly?: boolean
-    /** Keys in one read. */
-    readonly limit?: number
-    /** As of this revision; default the newest. */
-    readonly revision?: number
-  },
+  store: Pick<Store, 'range'>,
+  request: Pick<RangeRequest, 'key' | 'end' | 'keysOnly' | 'limit' | 'revision'>,
   options?: ReadOptions,
 ): Promise<{ readonly revision: number; readonly kvs: readonly KeyValue[] }> {
   const first = await store.range({ ...request, skipCount: true }, options)
@@ -50,16 +41,26 @@ export function byCreation(kvs: readonly KeyValue[]): KeyValue[] {
   return [...kvs].sort((a, b) => a.createRevision - b.createRevision || (a.key < b.key ? -1 : 1))
 }
 
-/** The keys of a range of any size, in order. Without a `revision`, each page shows its own moment. */
+/** A range of any size, a page at a time. No page is empty. Without a `revision`, each page shows its own moment. */
+export async function* pagesIn(
+  store: Pick<Store, 'range'>,
+  request: RangeRequest,
+  options?: ReadOptions,
+): AsyncGenerator<readonly KeyValue[]> {
+  for (let { key } = request; ; ) {
+    const { kvs, more } = await store.range({ limit: 1_000, ...request, key, skipCount: true }, options)
+    if (kvs.length === 0) return
+    yield kvs
+    if (!more) return
+    key = `${kvs.at(-1)?.key}\u0000`
+  }
+}
+
+/** The keys of {@link pagesIn}, one by one. */
 export async function* keysIn(
   store: Pick<Store, 'range'>,
   request: RangeRequest,
   options?: ReadOptions,
 ): AsyncGenerator<KeyValue> {
-  for (let { key } = request; ; ) {
-    const { kvs, more } = await store.range({ limit: 1_000, ...request, key, skipCount: true }, options)
-    yield* kvs
-    if (!more || kvs.length === 0) return
-    key = `${kvs.at(-1)?.key}\u0000`
-  }
+  for await (const kvs of pagesIn(store, request, options)) yield* kvs
 }

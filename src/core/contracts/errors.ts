@@ -249,6 +249,11 @@ export function withOutcome(error: AlthingError, outcome: Outcome): AlthingError
   })
 }
 
+/** A `catch` handler for a step before the change itself. Whatever that step did, the call has changed nothing. */
+export function unchanged(error: unknown): never {
+  throw isAlthingError(error) ? withOutcome(error, 'none') : error
+}
+
 /** Creates an error for a call that changed nothing (`outcome: 'none'`). */
 export function refusal(
   code: ErrorCode,
@@ -256,6 +261,11 @@ export function refusal(
   details?: AlthingErrorOptions['details'],
 ): AlthingError {
   return new AlthingError(code, message, { outcome: 'none', details })
+}
+
+/** Creates a `conflict` that changed nothing and may pass on a retry, such as a lost race with other writers. */
+export function retryableConflict(message: string, details?: AlthingErrorOptions['details']): AlthingError {
+  return new AlthingError('conflict', message, { outcome: 'none', retryable: true, details })
 }
 
 /** Creates a `catch` handler that returns `instead` for errors with this code, and rethrows all others. */

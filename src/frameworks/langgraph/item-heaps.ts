@@ -1,5 +1,6 @@
 // Each channel of a thread has a heap: a list of items that only grows, stored in segments. A value names its
 // items by spans, so a conversation of any length is one span, and an edit or a fork adds only what is new.
+import { mapValues } from '../../core/base/map-values.ts'
 import { Item, type Tree } from './value-codec.ts'
 
 /** The items `from <= n < to`. The first of them is in the segment that starts at `segment`. */
@@ -48,7 +49,7 @@ export class ItemHeaps {
   unpack(tree: Stored): Tree<Item> {
     if (typeof tree === 'string') return tree
     if (Array.isArray(tree)) return this.#itemsOf(tree)[0] as Item
-    if ('fields' in tree) return { fields: mapped(tree.fields, (field) => this.unpack(field)) }
+    if ('fields' in tree) return { fields: mapValues(tree.fields, (field) => this.unpack(field)) }
     return {
       items: tree.items.flatMap((item) => (Array.isArray(item) ? this.#itemsOf(item) : this.unpack(item))),
     }
@@ -74,7 +75,7 @@ export class ItemHeaps {
         if (!isListed && tree.length <= maxInlineChars) return tree
         return this.#places.get(tree) ?? added.get(tree) ?? (heap === undefined ? tree : append(heap, tree))
       }
-      if ('fields' in tree) return { fields: mapped(tree.fields, (field) => pack(field, heap)) }
+      if ('fields' in tree) return { fields: mapValues(tree.fields, (field) => pack(field, heap)) }
       return { items: joined(tree.items.map((item) => pack(item, heap, true))) }
     }
     return { pack, segments }
@@ -94,11 +95,4 @@ function joined(items: readonly Stored[]): Stored[] {
     else all.push(Array.isArray(item) ? [...item] : item)
   }
   return all
-}
-
-function mapped<From, To>(
-  fields: Readonly<Record<string, From>>,
-  map: (field: From) => To,
-): Record<string, To> {
-  return Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, map(field)]))
 }

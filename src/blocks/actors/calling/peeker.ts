@@ -1,5 +1,7 @@
 import { byteStringFromText, textFromByteString, textFromBytes } from '../../../core/base/bytes.ts'
 import { parseExactJson } from '../../../core/base/exact-json.ts'
+import { grouped } from '../../../core/base/grouped.ts'
+import { kvsOf } from '../../../core/block/key-operations.ts'
 import { checkedName } from '../../../core/block/names.ts'
 import { callOptions } from '../../../core/contracts/known-options.ts'
 import { durationArgument } from '../../../core/contracts/duration-argument.ts'
@@ -20,7 +22,7 @@ import { checkedPage, spanAfter } from '../actor-listing.ts'
 import type { ActorParts } from '../actor-parts.ts'
 import { settlePartitions } from '../directory.ts'
 import { homeOf } from '../homes/home-map.ts'
-import { kvsOf, Locator } from '../homes/locator.ts'
+import { Locator } from '../homes/locator.ts'
 import type {
   ActorEntryAddress,
   ActorFieldAddress,
@@ -151,12 +153,7 @@ export class Peeker {
   }
 
   #byHome(reads: readonly Read[]): Read[][] {
-    const groups = new Map<string, Read[]>()
-    for (const read of reads) {
-      const home = homeOf(this.#locator.homes, read.partition)
-      if (groups.get(home)?.push(read) === undefined) groups.set(home, [read])
-    }
-    return [...groups.values()]
+    return [...grouped(reads, ({ partition }) => homeOf(this.#locator.homes, partition)).values()]
   }
 
   /** False if one of the partitions is not in the home of the first. */

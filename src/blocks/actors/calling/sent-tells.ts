@@ -2,6 +2,7 @@
 // earlier tells to that actor are gone: each is deleted with its method's changes, or becomes a dead letter.
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
 import { insist } from '../../../core/block/insist.ts'
+import { kvsOf } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { forUpkeep } from '../../../core/contracts/beat.ts'
 import type { KeyValue, RangeRequest, Store } from '../../../core/contracts/store.ts'
@@ -9,7 +10,7 @@ import { untilAborted, WaitLimit } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { type MailRecord, partitionOf, sortable } from '../actor-keys.ts'
 import type { ActorParts } from '../actor-parts.ts'
-import { kvsOf, Locator } from '../homes/locator.ts'
+import { Locator } from '../homes/locator.ts'
 
 /** A tell that may not have been handled yet. */
 interface Sent {

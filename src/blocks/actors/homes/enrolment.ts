@@ -1,7 +1,7 @@
 // What must hold before the first partition moves to a home.
 import { byteStringFromText, prefixRange } from '../../../core/base/bytes.ts'
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
-import { isAbsent, putJson, readKeys, writtenAt } from '../../../core/block/key-operations.ts'
+import { isAbsent, kvsOf, putJson, readKeys, writtenAt } from '../../../core/block/key-operations.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { hasKeys, readWholeRange } from '../../../core/block/range-pages.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
@@ -11,7 +11,7 @@ import type { OwnerRecord } from '../actor-keys.ts'
 import type { Layout } from '../actor-listing.ts'
 import { tokenOf, viewOf } from '../directory.ts'
 import { type HomesRecord, type IdentityRecord, mainHome, type ReachRecord } from './home-map.ts'
-import { assertIdentity, connectHome, kvsOf, Locator } from './locator.ts'
+import { assertIdentity, connectHome, Locator } from './locator.ts'
 import { briefly } from './mover-link.ts'
 import type { Mover } from './mover.ts'
 

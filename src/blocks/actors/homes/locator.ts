@@ -1,5 +1,5 @@
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
-import { isAbsent, isPresent } from '../../../core/block/key-operations.ts'
+import { isAbsent, isPresent, kvsOf } from '../../../core/block/key-operations.ts'
 import type { Desk } from '../../../core/block/operation.ts'
 import { Pairing, sideInStore } from '../../../core/block/pairing.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
@@ -167,10 +167,4 @@ export function assertIdentity(kv: KeyValue | undefined, name: string, id: strin
 /** Whether the guard of a {@link Location} holds, given its key. */
 export function passes(guard: Compare, kv: KeyValue | undefined): boolean {
   return (guard.op === '>') === (kv !== undefined)
-}
-
-/** The keys that one of a transaction's reads has found. */
-export function kvsOf({ replies }: TxnReply, index = 0): readonly KeyValue[] {
-  const reply = replies.at(index)
-  return reply?.op === 'range' ? reply.kvs : []
 }

@@ -1,6 +1,6 @@
 import { bytesFromText, equalBytes } from '../../../core/base/bytes.ts'
 import { insist } from '../../../core/block/insist.ts'
-import { isPresent } from '../../../core/block/key-operations.ts'
+import { isPresent, kvsOf } from '../../../core/block/key-operations.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import {
   type KeyValue,
@@ -11,7 +11,6 @@ import {
 } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { type ActorKeys, sortable } from '../actor-keys.ts'
-import { kvsOf } from './locator.ts'
 
 export interface MoverContext {
   readonly world: World

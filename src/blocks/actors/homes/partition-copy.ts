@@ -1,6 +1,6 @@
 import { byteStringFromText, prefixRange } from '../../../core/base/bytes.ts'
 import { deleteKey, putJson } from '../../../core/block/key-operations.ts'
-import { isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import { ifError, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { KeyValue, LeaseId, Operation, Watch } from '../../../core/contracts/store.ts'
 import { pollUntil } from '../../../core/contracts/waiting.ts'
 import type { Layout } from '../actor-listing.ts'
@@ -128,13 +128,11 @@ export class PartitionCopy {
   async #leaseFor(lease: LeaseId): Promise<LeaseId | undefined> {
     if (this.#leases.has(lease)) return this.#leases.get(lease)
     const { source, target } = this.#options
-    try {
+    const copy = async (): Promise<LeaseId> => {
       const { ttlMs } = await briefly(this.#context, () => source.store.keepLeaseAlive(lease))
-      this.#leases.set(lease, (await briefly(this.#context, () => target.store.grantLease({ ttlMs }))).lease)
-    } catch (error) {
-      if (!isAlthingError(error, 'lease-not-found')) throw error
-      this.#leases.set(lease, undefined)
+      return (await briefly(this.#context, () => target.store.grantLease({ ttlMs }))).lease
     }
+    this.#leases.set(lease, await copy().catch(ifError('lease-not-found')))
     return this.#leases.get(lease)
   }
 }

@@ -1,8 +1,7 @@
 import { bytesFromText, prefixRange } from '../../../core/base/bytes.ts'
-import { deleteKey, isAbsent, putJson, writtenAt } from '../../../core/block/key-operations.ts'
+import { deleteKey, isAbsent, kvsOf, putJson, writtenAt } from '../../../core/block/key-operations.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
 import type { Compare, LeaseId, TxnRequest } from '../../../core/contracts/store.ts'
-import { kvsOf } from '../homes/locator.ts'
 import type { Silo } from '../hosting/silo.ts'
 import type { HomeLink } from './home-link.ts'
 

@@ -1,4 +1,4 @@
-import { deleteKey, isPresent, writtenAt } from '../../../core/block/key-operations.ts'
+import { deleteKey, isPresent, kvsOf, writtenAt } from '../../../core/block/key-operations.ts'
 import type {
   Compare,
   KeyValue,
@@ -11,7 +11,6 @@ import type {
 import { settledWithin } from '../../../core/contracts/waiting.ts'
 import type { Family } from '../actor-keys.ts'
 import type { View } from '../directory.ts'
-import { kvsOf } from '../homes/locator.ts'
 import type { Silo } from '../hosting/silo.ts'
 import type { Partition } from '../placement/partition.ts'
 import type { LateFence } from '../placement/stragglers.ts'

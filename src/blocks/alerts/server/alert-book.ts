@@ -1,8 +1,9 @@
 import { createHash } from 'node:crypto'
 import { type ByteString, prefixRange } from '../../../core/base/bytes.ts'
 import { jsonBytes, objectFromBytes } from '../../../core/base/json-bytes.ts'
+import { isPresent, writtenAt } from '../../../core/block/key-operations.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
-import type { CallOptions, Compare, Operation, Store } from '../../../core/contracts/store.ts'
+import type { CallOptions, Operation, Store } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { randomId } from '../../../core/block/names.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
@@ -69,14 +70,7 @@ export class AlertBook {
     const all = [...changes]
     for (let i = 0; i < all.length; i += changesMax) {
       const part = all.slice(i, i + changesMax)
-      const compare = part.map(
-        ([key]): Compare => ({
-          target: 'modRevision',
-          key: storeKey(statePrefix, key),
-          op: '=',
-          value: revisions.get(key) ?? 0,
-        }),
-      )
+      const compare = part.map(([key]) => writtenAt(storeKey(statePrefix, key), revisions.get(key) ?? 0))
       const then = part.map(([key, alert]): Operation => {
         const target = storeKey(statePrefix, key)
         return alert === undefined
@@ -133,7 +127,7 @@ export class AlertBook {
   /** Rejects with `not-found`. */
   async unsilence(id: string, options?: CallOptions): Promise<void> {
     const key = silencePrefix + encodeURIComponent(id)
-    const compare = [{ target: 'version', key, op: '>', value: 0 }] as const
+    const compare = [isPresent(key)]
     const { succeeded } = await this.#store.txn({ compare, then: [{ op: 'delete', key }] }, options)
     if (succeeded) return
     const ids = (await this.silences(options)).map((each) => each.id)

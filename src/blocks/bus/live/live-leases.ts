@@ -4,7 +4,7 @@ import { prefixRange } from '../../../core/base/bytes.ts'
 import { writtenAt } from '../../../core/block/key-operations.ts'
 import { readWholeRange } from '../../../core/block/range-pages.ts'
 import type { RunState } from '../../../core/block/run-output.ts'
-import { isAlthingError } from '../../../core/contracts/errors.ts'
+import { ifError } from '../../../core/contracts/errors.ts'
 import { limitsOf, type Operation } from '../../../core/contracts/store.ts'
 import { inChunks } from '../../../core/messages/in-chunks.ts'
 import { livePagesPrefix } from '../bus-keys.ts'
@@ -51,9 +51,7 @@ export async function leaseForRun(
     return await leaseForRun(parts, key, retentionMs, { startedMs, hasEnded, keepMs, error: undefined })
   }
   // Only the pages of replaced attempts are left on it.
-  await (stored && store.revokeLease(stored.lease))?.catch((error: unknown) => {
-    if (!isAlthingError(error, 'lease-not-found')) throw error
-  })
+  await (stored && store.revokeLease(stored.lease))?.catch(ifError('lease-not-found'))
 }
 
 function bytesOf(operation: Operation): number {

@@ -1,3 +1,4 @@
+import { pagesIn } from '../../../core/block/range-pages.ts'
 import type { Change, Draft } from '../draft.ts'
 import { fileKeys, lastPartOf } from '../file-keys.ts'
 import type { Path } from '../file-path.ts'
@@ -5,7 +6,6 @@ import type { FileService } from '../file-service.ts'
 import type { FileData } from '../file-types.ts'
 import { addDirectory, conflict, directoryAt, type Look, placeOf, removeEntry } from '../namespace.ts'
 import { type Attributes, decodeEntry, encodeEntry, type Extent, type Span } from '../records.ts'
-import { pagesOf } from '../tree-walk.ts'
 import { type Listing, listKeys, type ObjectList } from './key-walk.ts'
 import {
   asideOf,
@@ -156,7 +156,7 @@ export class Buckets {
 
   /** Of a directory, with their names as keys. */
   async *entries(directory: string): AsyncGenerator<StoredObject> {
-    for await (const kvs of pagesOf(this.parts.store, fileKeys.entries(directory), { signal: this.signal }))
+    for await (const kvs of pagesIn(this.parts.store, fileKeys.entries(directory), { signal: this.signal }))
       for (const { key, value } of kvs) yield objectOf(lastPartOf(key), decodeEntry(value))
   }
 

@@ -1,4 +1,4 @@
-import { invalidArgument, isAlthingError, refusal } from '../../../core/contracts/errors.ts'
+import { ifError, invalidArgument, refusal } from '../../../core/contracts/errors.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import type { FenceStamp } from '../../../core/block/fencing.ts'
 import { randomId } from '../../../core/block/names.ts'
@@ -63,12 +63,9 @@ export class GuardedFile {
     for (let reads = 0; reads < readsMax; reads++) {
       const token = (await this.#tokens()).at(-1)
       if (token === undefined) return undefined
-      try {
-        return { token, content: await this.#world.disk.read(this.#path(nameOf(token))) }
-      } catch (error) {
-        // A later holder has written since, and removed it.
-        if (!isAlthingError(error, 'not-found')) throw error
-      }
+      // If the file is gone, a later holder has written since, and removed it.
+      const content = await this.#world.disk.read(this.#path(nameOf(token))).catch(ifError('not-found'))
+      if (content !== undefined) return { token, content }
     }
     throw refusal('overloaded', `${this.#folder} was replaced ${readsMax} times while it was read`)
   }

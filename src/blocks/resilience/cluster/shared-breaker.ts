@@ -1,3 +1,4 @@
+import { isAsRead } from '../../../core/block/key-operations.ts'
 import type { LeaseParts } from '../../../core/block/store-parts.ts'
 import { forUpkeep } from '../../../core/contracts/beat.ts'
 import { withAnySignal } from '../../../core/base/any-signal.ts'
@@ -228,9 +229,7 @@ export class SharedBreaker implements BreakerListener {
   /** False when it is to be tried again. */
   async #write({ next, seen, witnesses }: Wish, signal: AbortSignal): Promise<boolean> {
     const { store, world, leases } = this.#parts
-    const compare = [seen, ...witnesses.slice(0, witnessesMax)].map(
-      ({ key, modRevision }) => ({ target: 'modRevision', key, op: '=', value: modRevision }) as const,
-    )
+    const compare = [seen, ...witnesses.slice(0, witnessesMax)].map((kv) => isAsRead(kv.key, kv))
     try {
       const lease = await leases.leaseFor(Math.max(decisionMsMin, 4 * this.#breaker.bounds.openForMsMax), 1)
       const value = jsonBytes({ ...next, atMs: world.clock.wallMs() })
@@ -253,12 +252,7 @@ export class SharedBreaker implements BreakerListener {
       const lease = this.#lease?.id
       if (lease !== undefined) {
         const free = { target: 'createRevision', key: trial, op: '=', value: 0 } as const
-        const same = {
-          target: 'modRevision',
-          key: decision.key,
-          op: '=',
-          value: decision.modRevision,
-        } as const
+        const same = isAsRead(decision.key, decision)
         const then = [{ op: 'put', key: trial, value: jsonBytes(this.#parts.program), lease }] as const
         const { succeeded } = await store.txn({ compare: [free, same], then }, { signal, timeoutMs: 1_000 })
         if (!succeeded) {

@@ -1,5 +1,5 @@
 import { detached } from '../../../core/base/async-context.ts'
-import { jsonBytes } from '../../../core/base/json-bytes.ts'
+import { putJson, writtenAt } from '../../../core/block/key-operations.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
 import { isAlthingError, AlthingError } from '../../../core/contracts/errors.ts'
 import type { PlainKeys } from '../../../core/contracts/plain-keys.ts'
@@ -342,15 +342,11 @@ export class SharedLimit implements RateLimit {
   async #write(record: TokenRecord): Promise<boolean> {
     const { store, world, leases } = this.#parts
     const key = this.#key
-    const compare = [{ target: 'modRevision', key, op: '=', value: this.#ledger.modRevision }] as const
+    const compare = [writtenAt(key, this.#ledger.modRevision)]
     const lease = await leases.leaseFor(this.#recordMs, 1)
     try {
       const { succeeded, revision, replies } = await store.txn(
-        {
-          compare,
-          then: [{ op: 'put', key, value: jsonBytes(record), lease }],
-          else: [{ op: 'range', key }],
-        },
+        { compare, then: [putJson(key, record, lease)], else: [{ op: 'range', key }] },
         { timeoutMs: answerMsMax },
       )
       this.#isAway = false

@@ -1,8 +1,8 @@
 import { sharedAbortController } from '../../../core/base/shared-abort.ts'
+import { readWholeRange } from '../../../core/block/range-pages.ts'
 import { type AlthingError, asAlthingError } from '../../../core/contracts/errors.ts'
 import type {
   KeyRange,
-  KeyValue,
   RangeReply,
   RangeRequest,
   WatchEvent,
@@ -191,13 +191,8 @@ export class ShardedWatch {
     this.#feeds.clear()
     void this.#persist(async (signal) => {
       const finder = this.#options.router.finder
-      let page = await this.#options.range(this.#range, signal)
-      const { revision } = page
-      const kvs: KeyValue[] = [...page.kvs]
-      while (page.more) {
-        page = await this.#options.range({ ...this.#range, key: `${kvs.at(-1)?.key}\0`, revision }, signal)
-        for (const kv of page.kvs) kvs.push(kv)
-      }
+      const range = (request: RangeRequest) => this.#options.range(request, signal)
+      const { revision, kvs } = await readWholeRange({ range }, this.#range)
       this.stream.push({
         kind: 'resync',
         reason: 'compacted',

@@ -1,4 +1,4 @@
-import { AlthingError, isAlthingError } from '../../../core/contracts/errors.ts'
+import { AlthingError, isAlthingError, retryableConflict } from '../../../core/contracts/errors.ts'
 
 const problems = {
   moved: 'the keys are moving to another shard',
@@ -12,11 +12,7 @@ const problems = {
 export type Hindrance = keyof typeof problems
 
 export function hindered(hindrance: Hindrance): AlthingError {
-  return new AlthingError('conflict', problems[hindrance], {
-    outcome: 'none',
-    retryable: true,
-    details: { hindrance },
-  })
+  return retryableConflict(problems[hindrance], { hindrance })
 }
 
 export function hindranceOf(error: unknown): Hindrance | undefined {

@@ -1,4 +1,5 @@
 import { grouped } from '../../../core/base/grouped.ts'
+import { sum } from '../../../core/base/sum.ts'
 import { pause } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { insisted } from '../../../testing/recipe-simulation/user.ts'
@@ -66,10 +67,10 @@ export async function measureScaling(options: ScalingOptions): Promise<ScalingRe
   load.phase = 'measured'
   await simulation.runUntil(simulation.nowMs + options.measuredMs)
   const rates = [...grouped(load.callers, ({ shard }) => shard).values()].map((callers) =>
-    sumOf(callers.map(({ answersMs }) => rateOf(answersMs))),
+    sum(callers.map(({ answersMs }) => rateOf(answersMs))),
   )
   return {
-    putsPerSecond: Math.round(sumOf(rates)),
+    putsPerSecond: Math.round(sum(rates)),
     evenPutsPerSecond: Math.round(rates.length * Math.min(...rates)),
   }
 }
@@ -111,8 +112,4 @@ async function runClient(world: World, { shards: count, copies }: ScalingOptions
 function rateOf(answersMs: readonly number[]): number {
   const spanMs = (answersMs.at(-1) ?? 0) - (answersMs[0] ?? 0)
   return spanMs === 0 ? 0 : ((answersMs.length - 1) * 1_000) / spanMs
-}
-
-function sumOf(values: readonly number[]): number {
-  return values.reduce((sum, each) => sum + each, 0)
 }

@@ -1,3 +1,4 @@
+import { sum } from '../../../core/base/sum.ts'
 import { refusal } from '../../../core/contracts/errors.ts'
 import type { Log } from '../../../core/contracts/log.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
@@ -173,8 +174,4 @@ async function describeInstance(
     stateBytes: sum(runs.map(({ bytes }) => bytes)),
     committedAtMs: figures?.atMs,
   }
-}
-
-function sum(values: readonly number[]): number {
-  return values.reduce((total, value) => total + value, 0)
 }

@@ -1,8 +1,9 @@
 import { formatDurationMs } from '../../../core/base/duration.ts'
+import { sum } from '../../../core/base/sum.ts'
 import { type Cause, largeResponseOf, type Wait } from './bottleneck.ts'
 import { type Observation, traitsOf } from './observations.ts'
 import type { Shift, Side } from './shifts.ts'
-import { chanceOf, quantile, sum, tally } from './statistics.ts'
+import { chanceOf, quantile, tally } from './statistics.ts'
 
 export const changeKinds = ['slower', 'repeated', 'retried', 'frequent', 'failing'] as const
 

@@ -1,8 +1,9 @@
 import { grouped } from '../../../core/base/grouped.ts'
+import { sum } from '../../../core/base/sum.ts'
 import { type Change, changeOf, mostCalls, sentenceOf } from './change.ts'
 import type { Observation } from './observations.ts'
 import { type Drift, moreCalls, moreErrors, msPerCall, type Shift, type Side, slower } from './shifts.ts'
-import { quantile, sum, tally } from './statistics.ts'
+import { quantile, tally } from './statistics.ts'
 
 export interface Window {
   readonly observations: readonly Observation[]

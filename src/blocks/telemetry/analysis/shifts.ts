@@ -1,7 +1,8 @@
 // Each test sets a bar from the earlier window, and asks whether clearly more requests pass it now.
 // See docs/decisions/0166-changes-are-tested-by-cause.md.
+import { sum } from '../../../core/base/sum.ts'
 import type { Observation } from './observations.ts'
-import { chanceOf, quantile, sum } from './statistics.ts'
+import { chanceOf, quantile } from './statistics.ts'
 
 /** One cause in one window, with an observation for each request that counts. */
 export type Side = readonly Observation[]

@@ -1,12 +1,9 @@
 import { grouped } from '../../../core/base/grouped.ts'
+import { sum } from '../../../core/base/sum.ts'
 
 /** By nearest rank, or 0 of nothing. */
 export function quantile(values: readonly number[], share: number): number {
   return Float64Array.from(values).sort()[Math.max(1, Math.ceil(share * values.length)) - 1] ?? 0
-}
-
-export function sum(values: readonly number[]): number {
-  return values.reduce((total, value) => total + value, 0)
 }
 
 /** The distinct values with their counts, the most frequent first. */

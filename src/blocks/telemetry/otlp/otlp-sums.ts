@@ -1,3 +1,4 @@
+import { mapValues } from '../../../core/base/map-values.ts'
 import type { FigureOf } from '../figures/figure-totals.ts'
 import { bounded } from '../../../core/metrics/plain-fields.ts'
 import { fromOtlpAttributes, toOtlpAttributes } from './otlp-attributes.ts'
@@ -69,7 +70,7 @@ export function fromOtlpSums({ resourceMetrics }: ReceivedMetrics): Received<Fig
         taken.push({
           name: bounded(name),
           ...origin,
-          labels: textsOf(fromOtlpAttributes(point.attributes)),
+          labels: mapValues(fromOtlpAttributes(point.attributes), String),
           fromMs: fromNanos(point.startTimeUnixNano),
           toMs: fromNanos(point.timeUnixNano),
           by,
@@ -80,8 +81,4 @@ export function fromOtlpSums({ resourceMetrics }: ReceivedMetrics): Received<Fig
     }
   }
   return { taken, rejected }
-}
-
-function textsOf(attributes: Readonly<Record<string, unknown>>): Readonly<Record<string, string>> {
-  return Object.fromEntries(Object.entries(attributes).map(([name, value]) => [name, String(value)]))
 }

@@ -1,5 +1,4 @@
-import type { ByteString } from '../../../core/base/bytes.ts'
-import { bytesFromText } from '../../../core/base/bytes.ts'
+import { bytesFromText, type ByteString } from '../../../core/base/bytes.ts'
 import { failureText } from '../../../core/base/failure-text.ts'
 import { isAlthingError } from '../../../core/contracts/errors.ts'
 import { assertKnownOptions } from '../../../core/contracts/known-options.ts'

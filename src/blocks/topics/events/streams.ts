@@ -13,7 +13,13 @@ import { parseExactJson } from '../../../core/base/exact-json.ts'
 import { objectFromBytes, jsonBytes } from '../../../core/base/json-bytes.ts'
 import type { StoreParts } from '../../../core/block/store-parts.ts'
 import { reportFailure } from '../../../core/contracts/background-failure.ts'
-import { AlthingError, isAlthingError, refusal, withOutcome } from '../../../core/contracts/errors.ts'
+import {
+  AlthingError,
+  isAlthingError,
+  refusal,
+  unchanged,
+  withOutcome,
+} from '../../../core/contracts/errors.ts'
 import { writeTxn } from '../../../core/contracts/fenced-txn.ts'
 import type { Log, Partition } from '../../../core/contracts/log.ts'
 import type { CallOptions, KeyValue, WriteOptions } from '../../../core/contracts/store.ts'
@@ -327,11 +333,6 @@ export class Streams {
     const name = keySegment('stream', stream)
     return [`${this.#parts.prefix}heads/${name}`, `${this.#parts.prefix}pending/${name}`]
   }
-}
-
-/** For failures before the append is tried: whatever else they may have changed, its events were not stored. */
-function unchanged(error: unknown): never {
-  throw isAlthingError(error) ? withOutcome(error, 'none') : error
 }
 
 function wrongVersion(stream: string, expected: number, actual: number, isOwn = false): AlthingError {

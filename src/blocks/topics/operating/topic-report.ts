@@ -1,6 +1,7 @@
 import { objectFromBytes } from '../../../core/base/json-bytes.ts'
+import { sum } from '../../../core/base/sum.ts'
 import type { Described } from '../../../core/block/operation.ts'
-import { asAlthingError, isAlthingError } from '../../../core/contracts/errors.ts'
+import { asAlthingError, ifError, isAlthingError } from '../../../core/contracts/errors.ts'
 import type { Log, Partition, TopicSettings } from '../../../core/contracts/log.ts'
 import type { CallOptions, Store } from '../../../core/contracts/store.ts'
 import type { World } from '../../../core/contracts/world.ts'
@@ -37,10 +38,7 @@ const emptyReadsMax = 4
 /** Every topic that the caller may read. */
 export async function reportTopics(source: ReportSource, call: CallOptions): Promise<TopicReport[]> {
   const topics = await source.log.topics(call)
-  const unlessDenied = (error: unknown): [] => {
-    if (isAlthingError(error, 'permission-denied')) return []
-    throw error
-  }
+  const unlessDenied = ifError<[]>('permission-denied', [])
   const reports: TopicReport[] = []
   for (let at = 0; at < topics.length; at += togetherMax) {
     const some = topics.slice(at, at + togetherMax)
@@ -173,10 +171,6 @@ export class TopicReporter {
     const { timeoutMs = partitionTimeoutMs } = this.#call
     return { ...this.#call, timeoutMs: Math.min(timeoutMs, partitionTimeoutMs) }
   }
-}
-
-function sum(values: readonly number[]): number {
-  return values.reduce((total, value) => total + value, 0)
 }
 
 function oldest(all: readonly { readonly unreadSinceMs?: number | undefined }[]): number | undefined {

@@ -1,5 +1,6 @@
 import { byteStringFromText, prefixRange } from '../../../../core/base/bytes.ts'
 import { sharedAbortController } from '../../../../core/base/shared-abort.ts'
+import { isAsRead, writtenAt } from '../../../../core/block/key-operations.ts'
 import {
   assertConditions,
   checkAttributes,
@@ -203,12 +204,7 @@ export class ClusterBlobs implements contract.Blobs {
       blocks,
     }
     // Every part touches the upload's key. So none has been replaced since it was read.
-    const untouched = {
-      target: 'modRevision',
-      key: blobKeys.open(content),
-      op: '=',
-      value: write.modRevision,
-    } as const
+    const untouched = writtenAt(blobKeys.open(content), write.modRevision)
     const before = await this.#get(blobKeys.object(record.key), options).catch(unchanged)
     const info = await this.#commit(
       write,
@@ -424,10 +420,6 @@ function partOf(kv: KeyValue): PartRecord {
 
 function kvIn(reply: OperationReply | undefined): KeyValue | undefined {
   return reply?.op === 'range' ? reply.kvs[0] : undefined
-}
-
-function isAsRead(key: string, kv: KeyValue | undefined): Compare {
-  return { target: 'modRevision', key, op: '=', value: kv?.modRevision ?? 0 }
 }
 
 /** Deletes the blocks of a blob. */

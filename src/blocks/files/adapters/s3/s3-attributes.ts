@@ -1,3 +1,4 @@
+import { mapValues } from '../../../../core/base/map-values.ts'
 import type { BlobAttributes } from '../../../../core/contracts/blobs.ts'
 
 export interface S3Attributes {
@@ -25,11 +26,4 @@ export function attributesFromS3({ ContentType = noType, Metadata = {} }: S3Attr
     ...(ContentType !== noType && { contentType: ContentType }),
     ...(Object.keys(Metadata).length > 0 && { metadata: mapValues(Metadata, decode) }),
   }
-}
-
-function mapValues(
-  texts: Readonly<Record<string, string>>,
-  map: (value: string) => string,
-): Record<string, string> {
-  return Object.fromEntries(Object.entries(texts).map(([name, value]) => [name, map(value)]))
 }

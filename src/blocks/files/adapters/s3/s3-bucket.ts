@@ -2,7 +2,13 @@ import type { S3 } from '@aws-sdk/client-s3'
 import { backoffMs } from '../../../../core/base/backoff.ts'
 import { checkBlobKey } from '../../../../core/contracts/blob-arguments.ts'
 import { type BlobConditions, type BlobInfo, blobLimits } from '../../../../core/contracts/blobs.ts'
-import { AlthingError, invalidArgument, isAlthingError, refusal } from '../../../../core/contracts/errors.ts'
+import {
+  AlthingError,
+  ifError,
+  invalidArgument,
+  isAlthingError,
+  refusal,
+} from '../../../../core/contracts/errors.ts'
 import { pause } from '../../../../core/contracts/waiting.ts'
 import type { World } from '../../../../core/contracts/world.ts'
 import type { BlobCall } from '../blob-calls.ts'
@@ -82,20 +88,12 @@ export class S3Bucket {
 
   async head(call: BlobCall, key: string): Promise<BlobInfo | undefined> {
     const object = this.objectOf(key)
-    try {
-      const found = await this.ask(call, (s3, options) => s3.headObject(object, options))
-      const modifiedMs = found.LastModified?.getTime() ?? 0
-      return {
-        key,
-        size: found.ContentLength ?? 0,
-        etag: etagOf(found),
-        modifiedMs,
-        ...attributesFromS3(found),
-      }
-    } catch (error) {
-      if (isAlthingError(error, 'not-found')) return undefined
-      throw error
-    }
+    const asking = this.ask(call, (s3, options) => s3.headObject(object, options))
+    const found = await asking.catch(ifError('not-found'))
+    if (found === undefined) return undefined
+    const size = found.ContentLength ?? 0
+    const modifiedMs = found.LastModified?.getTime() ?? 0
+    return { key, size, etag: etagOf(found), modifiedMs, ...attributesFromS3(found) }
   }
 }
 

@@ -7,7 +7,7 @@ import type {
   PartName,
   UploadName,
 } from '../../../../core/contracts/blobs.ts'
-import { isAlthingError } from '../../../../core/contracts/errors.ts'
+import { ifError } from '../../../../core/contracts/errors.ts'
 import type { BlobCall } from '../blob-calls.ts'
 import { attributesToS3 } from './s3-attributes.ts'
 import { conditionHeaders, etagOf, missingAsConflict, nextMarker, type S3Bucket } from './s3-bucket.ts'
@@ -95,10 +95,7 @@ export class S3Uploads {
   async list(call: BlobCall, prefix: string): Promise<BlobUpload[]> {
     const found = await this.#listed(call, this.#bucket.prefix + prefix)
     if (found.some(({ key }) => key !== prefix)) return found
-    const all = await this.#listed(call, '').catch((error: unknown) => {
-      if (isAlthingError(error, 'permission-denied')) return []
-      throw error
-    })
+    const all = (await this.#listed(call, '').catch(ifError('permission-denied'))) ?? []
     return [...found, ...all.filter(({ key }) => key !== prefix && key.startsWith(prefix))]
   }
 

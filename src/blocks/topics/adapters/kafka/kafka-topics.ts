@@ -1,4 +1,4 @@
-import { asAlthingError, isAlthingError, withOutcome } from '../../../../core/contracts/errors.ts'
+import { asAlthingError, ifError, withOutcome } from '../../../../core/contracts/errors.ts'
 import type {
   AppendRequest,
   Log,
@@ -84,10 +84,7 @@ class KafkaTopics implements LogServer {
       topic: (name, options = {}) =>
         calls
           .run('read', options, () => this.#admin.list(name))
-          .then(
-            ([topic]) => topic,
-            (error: unknown) => (isAlthingError(error, 'not-found') ? undefined : Promise.reject(error)),
-          ),
+          .then(([topic]) => topic, ifError('not-found')),
       partitions: async (names, options = {}) => {
         const { topics } = await calls.run('read', options, () => cluster.metadata([...names]))
         return new Map(topics.map(({ name, partitions }) => [name, partitions.length]))
