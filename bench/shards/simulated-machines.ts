@@ -3,7 +3,7 @@ import {
   measureScaling,
   type ScalingOptions,
   type ScalingResult,
-} from '../../src/blocks/shards/sim/scaling.ts'
+} from '../../src/blocks/shards/sim/scaling.test-support.ts'
 import { formatNumber, formatTable } from '../report.ts'
 import { rounded } from '../statistics.ts'
 

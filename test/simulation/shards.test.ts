@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { Replication } from '../../src/core/contracts/shards.ts'
-import { measureScaling } from '../../src/blocks/shards/sim/scaling.ts'
+import { measureScaling } from '../../src/blocks/shards/sim/scaling.test-support.ts'
 import { simulateShards } from '../../src/blocks/shards/sim/simulate-shards.ts'
 import { faultClasses } from '../../src/testing/world/fault-classes.ts'
 import { covering } from '../levels/level.ts'
