@@ -464,8 +464,8 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'atomic-value-compared-with-nothing',
     file: 'core/block/compare-and-write.ts',
-    find: "const compare: Compare = { target: 'modRevision', key, op: '=', value: found?.modRevision ?? 0 }",
-    replace: "const compare: Compare = { target: 'modRevision', key: `${key}?`, op: '=', value: 0 }",
+    find: 'compare: [isAsRead(key, found)]',
+    replace: 'compare: [isAsRead(`${key}?`, undefined)]',
     source: 'the lost update: Gray and Reuter, Transaction processing, section 7.6',
     expected: ['counted-once'],
     recipe: 'counters',
@@ -473,7 +473,7 @@ export const coordinationMutations: readonly Mutation[] = [
   {
     name: 'segment-taken-without-compare',
     file: 'blocks/ids/segment-ids.ts',
-    find: "compare: [{ target: 'modRevision', key: this.#key, op: '=', value: revision }]",
+    find: 'compare: [writtenAt(this.#key, revision)]',
     replace: 'compare: []',
     source: 'a lost update',
     recipe: 'ids',

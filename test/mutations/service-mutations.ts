@@ -254,8 +254,8 @@ export const serviceMutations: readonly Mutation[] = [
   {
     name: 'limit-taken-from-an-old-record',
     file: 'blocks/resilience/cluster/shared-limit.ts',
-    find: "const compare = [{ target: 'modRevision', key, op: '=', value: this.#ledger.modRevision }] as const",
-    replace: "const compare = [{ target: 'modRevision', key: `${key}?`, op: '=', value: 0 }] as const",
+    find: 'const compare = [writtenAt(key, this.#ledger.modRevision)]',
+    replace: 'const compare = [writtenAt(`${key}?`, 0)]',
     source: 'the lost update: two instances take the same tokens',
     expected: ['limit-overshoot'],
     recipe: 'resilience',

@@ -30,7 +30,7 @@ export const znodeMutations: readonly Mutation[] = [
   {
     name: 'znode-set-under-a-stale-acl',
     file: 'blocks/tree/tree-transaction.ts',
-    find: "compare.push(unchanged(noteKey(path, 'facts'), read.facts))",
+    find: "compare.push(isAsRead(noteKey(path, 'facts'), read.facts))",
     replace: '',
     source: 'a door that is behind lets a caller in whom the ACL has shut out',
     test,
