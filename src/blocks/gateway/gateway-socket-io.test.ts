@@ -7,7 +7,8 @@ import { expect, onTestFinished, test } from 'vitest'
 import { shutdown } from '../../frameworks/shutdown/shutdown.ts'
 import { open } from '../althing.ts'
 import { NodeHttpProxyHost } from './adapters/http-proxy.ts'
-import { GivenLiveSet, instanceOf } from './balancing/given-live-set.ts'
+import { GivenLiveSet } from './balancing/given-live-set.test-support.ts'
+import { instanceOf } from './sim/instance-of.ts'
 import { createGateway } from './gateway.ts'
 
 async function worker(id: string, grace: string) {

@@ -10,7 +10,8 @@ import { NodeLogger } from '../../world/logger.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 import { createGateway, type Gateway, type GatewayOptions } from './gateway.ts'
 import { HandTimers } from './gateway-test-bed.test-support.ts'
-import { GivenLiveSet, instanceOf } from './balancing/given-live-set.ts'
+import { GivenLiveSet } from './balancing/given-live-set.test-support.ts'
+import { instanceOf } from './sim/instance-of.ts'
 
 const cleanups: (() => unknown)[] = []
 afterEach(async () => {

@@ -16,7 +16,8 @@ import { NodeHttpProxyHost } from './adapters/http-proxy.ts'
 import { NodeLogger } from '../../world/logger.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 import { createGateway, type Gateway } from './gateway.ts'
-import { GivenLiveSet, instanceOf } from './balancing/given-live-set.ts'
+import { GivenLiveSet } from './balancing/given-live-set.test-support.ts'
+import { instanceOf } from './sim/instance-of.ts'
 
 /** A request as an instance received it. Bytes outside ASCII stand as Latin-1. */
 export interface SeenRequest {

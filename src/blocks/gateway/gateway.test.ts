@@ -10,7 +10,8 @@ import { createNodeWorld } from '../../world/node-world.ts'
 import type { Span } from '../telemetry/tracing/span.ts'
 import { Tracer } from '../telemetry/tracing/tracer.ts'
 import { createGateway, type Gateway, type GatewayOptions } from './gateway.ts'
-import { GivenLiveSet, instanceOf } from './balancing/given-live-set.ts'
+import { GivenLiveSet } from './balancing/given-live-set.test-support.ts'
+import { instanceOf } from './sim/instance-of.ts'
 
 const cleanups: (() => unknown)[] = []
 afterEach(async () => {

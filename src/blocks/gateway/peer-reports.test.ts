@@ -19,7 +19,8 @@ import { NodeLogger } from '../../world/logger.ts'
 import { createNodeWorld } from '../../world/node-world.ts'
 import { createGateway, type Gateway, type RoutedGatewayOptions } from './gateway.ts'
 import { HandTimers } from './gateway-test-bed.test-support.ts'
-import { GivenLiveSet, instanceOf } from './balancing/given-live-set.ts'
+import { GivenLiveSet } from './balancing/given-live-set.test-support.ts'
+import { instanceOf } from './sim/instance-of.ts'
 
 const world = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
 const handshake = 'GET / HTTP/1.1\r\nHost: shop\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n'

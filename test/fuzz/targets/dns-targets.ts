@@ -1,6 +1,6 @@
 import packets from 'dns-packet'
 import { answerDns } from '../../../src/blocks/discovery/server/dns/dns-answer.ts'
-import { instanceOf } from '../../../src/blocks/gateway/balancing/given-live-set.ts'
+import { instanceOf } from '../../../src/blocks/gateway/sim/instance-of.ts'
 import { type FuzzTarget, PropertyViolation } from '../fuzz-target.ts'
 
 const web = Array.from({ length: 40 }, (_, i) =>

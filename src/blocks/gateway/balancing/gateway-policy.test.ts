@@ -5,7 +5,7 @@ import { createKeyHash, type KeyHash } from '../../../protocols/ring/key-hash.ts
 import { parseRoutingOptions, type RoutingOptions } from '../gateway-options.ts'
 import { type Priority, priorities } from '../admission/load-shedding.ts'
 import { GatewayPolicy, type Route, type RouteQuestion } from './gateway-policy.ts'
-import { instanceOf } from './given-live-set.ts'
+import { instanceOf } from '../sim/instance-of.ts'
 
 let hash: KeyHash
 beforeAll(async () => {

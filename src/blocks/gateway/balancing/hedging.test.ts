@@ -9,7 +9,8 @@ import { NodeLogger } from '../../../world/logger.ts'
 import { createNodeWorld } from '../../../world/node-world.ts'
 import { createGateway, type Gateway, type GatewayOptions } from '../gateway.ts'
 import { HandTimers } from '../gateway-test-bed.test-support.ts'
-import { GivenLiveSet, instanceOf } from './given-live-set.ts'
+import { GivenLiveSet } from './given-live-set.test-support.ts'
+import { instanceOf } from '../sim/instance-of.ts'
 import { Hedging } from './hedging.ts'
 
 const cleanups: (() => unknown)[] = []

@@ -4,7 +4,7 @@ import { type App, eventually, keysUnder, sleep, withBed } from '../../../core/b
 import { createKeyHash, type KeyHash } from '../../../protocols/ring/key-hash.ts'
 import { parseRoutingOptions, type RoutingOptions } from '../gateway-options.ts'
 import { GatewayPolicy } from './gateway-policy.ts'
-import { instanceOf } from './given-live-set.ts'
+import { instanceOf } from '../sim/instance-of.ts'
 import { SessionSharing } from './session-sharing.ts'
 
 let hash: KeyHash

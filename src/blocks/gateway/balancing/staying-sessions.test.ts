@@ -3,7 +3,7 @@ import { createKeyHash } from '../../../protocols/ring/key-hash.ts'
 import { SeededRandom } from '../../../testing/world/seeded-random.ts'
 import { parseRoutingOptions, type RoutingOptions } from '../gateway-options.ts'
 import { GatewayPolicy } from './gateway-policy.ts'
-import { instanceOf } from './given-live-set.ts'
+import { instanceOf } from '../sim/instance-of.ts'
 
 const hash = await createKeyHash()
 const range = (length: number) => Array.from({ length }, (_, i) => i)

@@ -1,6 +1,6 @@
 import type { ServiceInstance } from '../../discovery/discovery-types.ts'
 import type { KeyHash } from '../../../protocols/ring/key-hash.ts'
-import { instanceOf } from '../balancing/given-live-set.ts'
+import { instanceOf } from './instance-of.ts'
 import { parseRoutingOptions } from '../gateway-options.ts'
 import { GatewayPolicy, type Route, type RouteQuestion } from '../balancing/gateway-policy.ts'
 import { SharedPlaces } from '../balancing/shared-places.ts'

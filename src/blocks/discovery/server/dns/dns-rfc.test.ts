@@ -3,7 +3,7 @@ import net from 'node:net'
 import packets from 'dns-packet'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { ServiceInstance } from '../../discovery-types.ts'
-import { instanceOf } from '../../../gateway/balancing/given-live-set.ts'
+import { instanceOf } from '../../../gateway/sim/instance-of.ts'
 import { createNodeWorld } from '../../../../world/node-world.ts'
 import { DnsServer } from './dns-server.ts'
 
