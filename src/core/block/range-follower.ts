@@ -9,7 +9,6 @@ import type { KeyValue, ReadOptions, Store, WatchBatch } from '../contracts/stor
 import { pause } from '../contracts/waiting.ts'
 import type { World } from '../contracts/world.ts'
 import { readWholeRange } from './range-pages.ts'
-import { probeReachability } from './reachability-probe.ts'
 import { readOrLastKnown } from './last-known.ts'
 
 export interface RangeFollowerOptions {
@@ -142,11 +141,23 @@ async function untilSilent(
   }
 }
 
-/** Without it, what is followed would look stale whenever nothing happens. */
+/**
+ * Asks whether the store is there, on engines whose watches report progress too rarely. Otherwise a quiet range would
+ * look stale. A broken watch is for the engine to notice. Never rejects.
+ */
 async function probeWhereWatchesAreSilent(options: RangeFollowerOptions, signal: AbortSignal): Promise<void> {
   const { store, world, range, progressMs } = options
   if (progressMs === undefined || (store.capabilities.watchProgressMsMin ?? 0) <= progressMs) return
-  await probeReachability({ store, world, key: range.key }, progressMs, signal, () => options.onHeard?.(0))
+  for (;;) {
+    await pause(forUpkeep(world), progressMs, signal)
+    if (signal.aborted) return
+    try {
+      await store.range({ key: range.key, countOnly: true }, { signal, timeoutMs: progressMs })
+      options.onHeard?.(0)
+    } catch {
+      // The copy then ages, as it should.
+    }
+  }
 }
 
 /** The keys that changed; `undefined` when none did. */
