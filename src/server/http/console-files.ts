@@ -1,3 +1,4 @@
+import { getMimeType } from 'hono/utils/mime'
 import { createHash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { extname, posix, sep } from 'node:path'
@@ -9,19 +10,6 @@ import { gzip } from 'node:zlib'
 const builtConsole = fileURLToPath(
   new URL(import.meta.url.endsWith('.ts') ? '../../../dist/console/' : '../../../console/', import.meta.url),
 )
-
-const mediaTypes: Readonly<Record<string, string>> = {
-  '.html': 'text/html; charset=utf-8',
-  '.js': 'text/javascript; charset=utf-8',
-  '.css': 'text/css; charset=utf-8',
-  '.json': 'application/json',
-  '.svg': 'image/svg+xml',
-  '.png': 'image/png',
-  '.ico': 'image/x-icon',
-  '.woff2': 'font/woff2',
-  '.map': 'application/json',
-  '.txt': 'text/plain; charset=utf-8',
-}
 
 /** The page talks to its own node and loads nothing from anywhere else. Charts set the size of their boxes by style. */
 export const contentSecurityPolicy =
@@ -101,7 +89,7 @@ async function fileReply(name: string, file: Buffer, request: Request): Promise<
     /\bgzip\b(?!\s*;\s*q=0(\.0*)?\s*(,|$))/i.test(request.headers.get('accept-encoding') ?? '')
   const tag = `"${createHash('sha256').update(file).digest('base64url').slice(0, 22)}${isPacked ? '-gzip' : ''}"`
   const headers = {
-    'Content-Type': mediaTypes[extname(name)] ?? 'application/octet-stream',
+    'Content-Type': getMimeType(name) ?? 'application/octet-stream',
     'Cache-Control': name.startsWith('assets/') ? 'public, max-age=31536000, immutable' : 'no-cache',
     'Content-Security-Policy': contentSecurityPolicy,
     'Referrer-Policy': 'no-referrer',
