@@ -4,8 +4,8 @@ import { QueueKeys } from '../../queues/queue-keys.ts'
 import { placeOf, queuedJob, queueOf, type RunRecord } from '../model/run-record.ts'
 import { isInState, type SearchState } from '../model/run-states.ts'
 import { holdsTurn } from '../engine/turns.ts'
-import { inRounds } from '../adapters/keys/in-rounds.ts'
 import type { FoundRun, RunQuery, RunSearch } from '../storage/run-search.ts'
+import { inRounds } from '../../../core/base/in-rounds.ts'
 
 /** Of each name. */
 const maxParked = 10

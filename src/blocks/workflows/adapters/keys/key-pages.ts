@@ -9,11 +9,11 @@ import type { CallOptions, Store } from '../../../../core/contracts/store.ts'
 import { storedSegments } from '../../../../core/messages/stored-names.ts'
 import { isRare, type RareState, type SearchState } from '../../model/run-states.ts'
 import type { FoundRun, RunPage, RunQuery } from '../../storage/run-search.ts'
-import { inRounds } from './in-rounds.ts'
 import { headIn, readHeads, readRuns } from './paged-run.ts'
 import { keys } from './run-keys.ts'
 import { entryIn, type Label, labelsOf, listOf, type Place, timeOf } from './run-lists.ts'
 import { builtIndexes } from './state-index.ts'
+import { inRounds } from '../../../../core/base/in-rounds.ts'
 
 /** A candidate. Its position is also the cursor after it: `PLACE/PATH` or `newest/TIME/PATH`. */
 interface Row {

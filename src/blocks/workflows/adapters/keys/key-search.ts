@@ -13,13 +13,13 @@ import type {
   RunQuery,
   RunSearch,
 } from '../../storage/run-search.ts'
-import { inRounds } from './in-rounds.ts'
 import { KeyPage } from './key-pages.ts'
 import { readHeads } from './paged-run.ts'
 import { countRuns } from './run-counts.ts'
 import { keys, lateCancelOf } from './run-keys.ts'
 import { endedEntriesByExpiry, indexUpkeep } from './state-index.ts'
 import { countParked, fewRuns, readUnfinished, summarizeUnfinished } from './unfinished.ts'
+import { inRounds } from '../../../../core/base/in-rounds.ts'
 
 /** Of one sweep, until the lists are built. */
 const firstPagesMax = 4

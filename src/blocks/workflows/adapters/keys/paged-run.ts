@@ -20,10 +20,10 @@ import {
 import { isSettled, type RareState, rareStatesOf, workInFlight } from '../../model/run-states.ts'
 import { isLarge } from '../../model/values.ts'
 import type { RunHead, StoredRun } from '../../storage/run-store.ts'
-import { inRounds } from './in-rounds.ts'
 import { endedRuns, historyPrefixOf, keys, transactionsPrefix } from './run-keys.ts'
 import { decodeRecord, type StoredRecord } from './stored-record.ts'
 import { joinParts, partsOf, referencedPages, referenceTo } from './value-parts.ts'
+import { inRounds } from '../../../../core/base/in-rounds.ts'
 
 export interface Page {
   readonly input?: string
