@@ -7,7 +7,7 @@ import { openShop } from '../../docs/examples/queue-postgres.ts'
 import { migratePostgres, openPostgresStore } from '../../src/blocks/open-outside-stores.ts'
 import { openJobs } from '../../src/blocks/queues/adapters/open-jobs.ts'
 import { SentStep } from '../../src/blocks/queues/adapters/postgres/job-steps.ts'
-import { putJson } from '../../src/core/block/key-operations.ts'
+import { isAbsent, putJson } from '../../src/core/block/key-operations.ts'
 import { fenceCompare } from '../../src/core/contracts/fenced-txn.ts'
 import type { SqlTransaction } from '../../src/core/contracts/sql-jobs.ts'
 import type { PostgresStoreOptions } from '../../src/engines/postgres/options.ts'
@@ -20,9 +20,10 @@ import { waitFor } from '../levels/wait-for.ts'
 import { lineCases } from './jobs/line-cases.ts'
 import { recordCases } from './jobs/record-cases.ts'
 import { hourMs, Scene } from './jobs/scene.ts'
+import { QueueKeys } from '../../src/blocks/queues/queue-keys.ts'
 
 const world = createNodeWorld({ dataFolder: '.', logger: new NodeLogger('error') })
-const isAbsent = postgresUnavailable() !== undefined
+const isUnavailable = postgresUnavailable() !== undefined
 const numbered = (length: number) => Array.from({ length }, (_, i) => ({ id: `j${i}`, body: '' }))
 let server: PostgresServer
 let pool: pg.Pool
@@ -30,7 +31,7 @@ let althing: Althing
 let queues = 0
 
 beforeAll(async () => {
-  if (isAbsent) return
+  if (isUnavailable) return
   // A commit that does not wait stays off the disk for this long.
   server = await PostgresServer.start({ wal_writer_delay: '10s', synchronous_commit: 'off' })
   pool = new pg.Pool({ connectionString: server.url }).on('error', () => {})
@@ -83,7 +84,7 @@ const libraries: Record<
   Drizzle: (work) => drizzle(pool).transaction(work),
 }
 
-describe.skipIf(isAbsent)("jobs in the user's PostgreSQL transaction", () => {
+describe.skipIf(isUnavailable)("jobs in the user's PostgreSQL transaction", () => {
   test.each(Object.entries(libraries))(
     'are added and completed only by its commit: %s',
     async (name, transact) => {
@@ -219,13 +220,15 @@ describe.skipIf(isAbsent)("jobs in the user's PostgreSQL transaction", () => {
     await s.sql.add(first, s.queue, numbered(2_100))
     await s.sql.add(second, s.queue, numbered(1))
     for (const client of [first, second]) await client.query('commit')
-    expect((await s.store.txn({ compare: [s.jobs.isAbsent(s.queue, 'j7')] })).succeeded).toBe(false)
+    expect((await s.store.txn({ compare: [isAbsent(new QueueKeys(s.queue).jobKey('j7'))] })).succeeded).toBe(
+      false,
+    )
     await s.add('last')
     expect(await s.listed('waiting', { offset: 2_099 })).toEqual(['j2099', 'last'])
   })
 })
 
-describe.skipIf(isAbsent)('queues on PostgreSQL', () => {
+describe.skipIf(isUnavailable)('queues on PostgreSQL', () => {
   test('end no delivery while a write under its fence is in flight', async () => {
     const s = await scene()
     await s.add('a')

@@ -415,7 +415,7 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'misfit-run-is-never-offered',
     file: 'blocks/workflows/engine/run-driver.ts',
-    find: 'await jobs.mayPassOn?.(queue, job)',
+    find: 'await jobs.offers?.mayOfferToAll(queue, job)',
     replace: 'false',
     source: 'an old worker must not park a run that a new one can replay',
     test: 'blocks/workflows/deploys.test.ts',

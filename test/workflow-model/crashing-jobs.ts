@@ -82,10 +82,6 @@ export class CrashingJobs implements KeyedJobs, TableJobs {
     return []
   }
 
-  redeliveryOf(): never {
-    throw new Error('every task has a job')
-  }
-
   add(wake: Wake | undefined): void {
     if (wake === undefined) return
     this.#hooks.onJob(wake)

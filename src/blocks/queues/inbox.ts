@@ -50,7 +50,7 @@ async function isIdFree(link: QueueLink, id: string): Promise<Compare[]> {
 
 /** No comparison says "this job has still ended". A key under `reuse/` stands in: whatever revives the id deletes it. */
 async function hasNoJob(link: QueueLink, id: string): Promise<Compare> {
-  const isUnknown = link.jobs.isAbsent(link.queue, id)
+  const isUnknown = isAbsent(link.keys.jobKey(id))
   if (!(await mayReplace(link, await link.get(id)))) return isUnknown
   const key = link.keys.of('reuse', id)
   const { revision, replies } = await link.store.txn({

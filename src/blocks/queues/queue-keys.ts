@@ -44,6 +44,11 @@ export class QueueKeys {
     return `${this.prefix}${kind}/${id}`
   }
 
+  /** Exists while the queue has a job of this id, in any state. Engines with their own queues answer for it too. */
+  jobKey(id: string): ByteString {
+    return `${this.prefix}job/${id}`
+  }
+
   /** Returns the key range that holds records of this kind. */
   range(kind: Kind): KeySpan {
     return prefixRange(this.of(kind, ''))

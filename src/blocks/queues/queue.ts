@@ -61,6 +61,7 @@ import {
   listRepeats,
   type RepeatedJob,
   type RepeatOption,
+  repeatOptionNames,
   repeatTimes,
   setRepeat,
   timesOf,
@@ -184,7 +185,6 @@ export interface QueueParts {
 }
 
 const queueOptionNames = [...settingNames, 'keepFor', 'schema', 'type', 'maxJobs', 'waitTimeout']
-const repeatOptionNames = ['cron', 'timeZone', 'every', 'missed', 'maxMissed', 'standalone']
 const maxHoldMs = 30 * 86_400_000
 const lookMs = 50
 /** Without counting again a tenth of the free places is filled, for a second at most. */

@@ -56,6 +56,8 @@ export interface RepeatOption {
   readonly standalone?: boolean | undefined
 }
 
+export const repeatOptionNames = ['cron', 'timeZone', 'every', 'missed', 'maxMissed', 'standalone']
+
 /** A schedule created with `queue.repeat`. */
 export interface RepeatedJob {
   readonly id: string
@@ -365,13 +367,14 @@ export async function addDueRepeats(link: QueueLink, call: CallOptions): Promise
 }
 
 /** The payload of a repeat, or `undefined` if there is no such repeat. */
-export async function repeatData(
-  { store, keys }: QueueLink,
+export async function repeatData<Data>(
+  store: Store,
+  keys: QueueKeys,
   id: string,
   call: CallOptions,
-): Promise<unknown> {
+): Promise<Data | undefined> {
   const [kv] = await readKeys(store, [keys.of('repeats', keySegment('id', id))], call)
-  return kv && valueIn(textFromBytes(bodyOf(kv.value)))
+  return kv && (valueIn(textFromBytes(bodyOf(kv.value))) as Data)
 }
 
 export async function listRepeats(

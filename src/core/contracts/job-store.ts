@@ -48,8 +48,6 @@ export interface JobStore {
    * with `isInitial`.
    */
   listen(queue: string, hear: (notice: QueueNotice, isInitial?: boolean) => void, worker?: string): () => void
-  /** A condition for the store's transactions: the queue has no job of this id, in any state. */
-  isAbsent(queue: string, id: string): Compare
   /** Closes this handle and releases its resources. */
   close(): Promise<void>
 }

@@ -21,12 +21,8 @@ export interface SqlJobs {
   end(transaction: SqlTransaction, queue: string, change: SqlJobEnd): Promise<StagedEnd>
   /** Reads a key of the store through the transaction's connection. */
   readKey(transaction: SqlTransaction, key: string): Promise<Uint8Array | undefined>
-  /** Whether the transaction sees a job with this id, including one that it has added itself. */
-  has?(transaction: SqlTransaction, queue: string, id: string): Promise<boolean | undefined>
-  /** The body of the job that `has` sees. */
-  bodyOf?(transaction: SqlTransaction, queue: string, id: string): Promise<string | undefined>
-  /** Returns false if the engine cannot join SQL transactions. If this member is absent, it can. */
-  isSupported?(): Promise<boolean>
+  /** The body of the job with this id that the transaction sees, including one that it has added itself. */
+  bodyOf(transaction: SqlTransaction, queue: string, id: string): Promise<string | undefined>
 }
 
 export type SqlJobEnd = Omit<JobChange, 'ifVersion' | 'ifState'> & { readonly ifDelivery: number }

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path'
 import { anySignal } from '../../core/base/any-signal.ts'
 import type { BlobInfo, Blobs } from '../../core/contracts/blobs.ts'
-import { type ErrorJson, errorFromJson, refusal } from '../../core/contracts/errors.ts'
+import { type ErrorJson, errorFromJson } from '../../core/contracts/errors.ts'
 import type { JobStepReply, JobStore } from '../../core/contracts/job-store.ts'
 import type {
   Broadcast,
@@ -107,12 +107,6 @@ function jobMethods(link: OwnerLink): Partial<JobStore> {
       )
       ready.catch(() => {})
       return stop
-    },
-    isAbsent: () => {
-      throw refusal(
-        'internal',
-        'internal error: a queue condition must be built locally, not requested from the process that owns the data folder',
-      )
     },
   }
 }

@@ -1,9 +1,10 @@
 import { expect } from 'vitest'
 import { prefixRange } from '../../../src/core/base/bytes.ts'
-import { isPresent, putJson } from '../../../src/core/block/key-operations.ts'
+import { isAbsent, isPresent, putJson } from '../../../src/core/block/key-operations.ts'
 import { fenceCompare } from '../../../src/core/contracts/fenced-txn.ts'
 import { type Compare, limitsOf } from '../../../src/core/contracts/store.ts'
 import { type Cases, hourMs, idsOf, Scene } from './scene.ts'
+import { QueueKeys } from '../../../src/blocks/queues/queue-keys.ts'
 
 const holds = async ({ store }: Scene, compare: Compare) =>
   (await store.txn({ compare: [compare] })).succeeded
@@ -44,8 +45,8 @@ export const recordCases: Cases = {
     const again = ['dead', 'unique', 'old', '2'].map((id) => ({ id, replacesEnded: true }))
     expect(await s.add(...again)).toEqual(['dead', undefined, 'old', undefined])
     expect([
-      await holds(s, s.jobs.isAbsent(s.queue, 'unique')),
-      await holds(s, s.jobs.isAbsent(s.queue, 'other')),
+      await holds(s, isAbsent(new QueueKeys(s.queue).jobKey('unique'))),
+      await holds(s, isAbsent(new QueueKeys(s.queue).jobKey('other'))),
     ]).toEqual([false, true])
   },
   async 'a delivery that has ended can change nothing, and its fence fails'(s) {

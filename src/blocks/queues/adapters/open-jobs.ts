@@ -1,4 +1,3 @@
-import { isAbsent } from '../../../core/block/key-operations.ts'
 import { isAlthingError, refusal, withOutcome } from '../../../core/contracts/errors.ts'
 import type { JobStore } from '../../../core/contracts/job-store.ts'
 import type { SqlJobStore, SqlJobs } from '../../../core/contracts/sql-jobs.ts'
@@ -6,7 +5,6 @@ import { type CallOptions, limitsOf, type Store } from '../../../core/contracts/
 import { pause, untilAborted } from '../../../core/contracts/waiting.ts'
 import type { World } from '../../../core/contracts/world.ts'
 import { isLeftToWorker } from '../left-to-worker.ts'
-import { prefixOf } from '../model/layout.ts'
 import { atomicJobsIn, StoreJobs } from './store/store-jobs.ts'
 import { noteDueJobs } from './due-jobs.ts'
 
@@ -17,6 +15,8 @@ const maxRemembered = 10_000
 type Migration = (jobs: MigratingJobs, queue: string, call?: CallOptions) => Promise<void>
 
 export interface MigratingJobs extends SqlJobStore {
+  /** False if the engine cannot join SQL transactions, so that each call of `sql` fails. */
+  hasSql(): Promise<boolean>
   /** Runs the migration now. The first call on each queue does so by itself. */
   migrate(queue: string, call?: CallOptions): Promise<void>
 }
@@ -68,14 +68,12 @@ class LateJobs implements MigratingJobs {
   readonly status: JobStore['status'] = (queue, call) =>
     this.#useQueue(queue, call, (jobs) => jobs.status(queue, call))
   readonly queues: JobStore['queues'] = (call) => this.#use(call, (jobs) => jobs.queues(call))
-  readonly isAbsent: JobStore['isAbsent'] = (queue, id) => isAbsent(`${prefixOf(queue)}job/${id}`)
+  readonly hasSql = (): Promise<boolean> => this.#use({}, (jobs) => Promise.resolve('sql' in jobs))
   readonly sql: SqlJobs = {
     add: (...given) => this.#use({}, async (jobs) => await sqlOf(jobs).add(...given)),
-    has: (...given) => this.#use({}, async (jobs) => await sqlOf(jobs).has?.(...given)),
-    bodyOf: (...given) => this.#use({}, async (jobs) => await sqlOf(jobs).bodyOf?.(...given)),
+    bodyOf: (...given) => this.#use({}, async (jobs) => await sqlOf(jobs).bodyOf(...given)),
     readKey: (...given) => this.#use({}, async (jobs) => await sqlOf(jobs).readKey(...given)),
     end: (...given) => this.#use({}, async (jobs) => await sqlOf(jobs).end(...given)),
-    isSupported: () => this.#use({}, (jobs) => Promise.resolve('sql' in jobs)),
   }
 
   async *events(...[queue, options]: Parameters<JobStore['events']>): ReturnType<JobStore['events']> {

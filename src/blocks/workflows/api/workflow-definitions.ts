@@ -1,11 +1,15 @@
-import { knownVersion } from '../../../core/base/version.ts'
-import type { CallOptions } from '../../../core/contracts/store.ts'
-import { isOfWorkflow } from '../../queues/queue-keys.ts'
+import { knownVersion, type ProcessRecord } from '../../../core/base/version.ts'
+import type { CallOptions, Store } from '../../../core/contracts/store.ts'
+import { isOfWorkflow, QueueKeys, queuesPrefix } from '../../queues/queue-keys.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { queueOf } from '../model/run-record.ts'
 import { turnQueueOf } from '../storage/run-jobs.ts'
 import { countedStates, type RunCounts } from '../storage/run-search.ts'
 import { statusOf, type WorkflowStatus } from '../model/workflow-status.ts'
+import type { HandleParts } from './workflow.ts'
+import { storedNames } from '../../../core/messages/stored-names.ts'
+import { keysIn } from '../../../core/block/range-pages.ts'
+import { recordIn } from '../../../core/block/key-operations.ts'
 
 export interface WorkflowWorker {
   readonly program: string
@@ -29,11 +33,12 @@ const noRuns = {
 } as unknown as Omit<RunCounts, 'name'>
 
 /** By name. It costs a few reads for each name, however many runs there are. */
-export async function listDefinitions(parts: RunParts, call: CallOptions): Promise<DefinitionSummary[]> {
-  const [stored, queues = []] = await Promise.all([
+export async function listDefinitions(parts: HandleParts, call: CallOptions): Promise<DefinitionSummary[]> {
+  const [stored, queueEnds] = await Promise.all([
     storedDefinitions(parts, call),
-    parts.jobs.queues?.(queueOf(''), call),
+    storedNames(parts.store, queuesPrefix + new QueueKeys(queueOf('')).segment, call),
   ])
+  const queues = queueEnds.map((end) => queueOf(end))
   const queuesByName = new Map(stored.map(({ name }) => [name, [] as string[]]))
   for (const queue of queues.filter((each) => !each.endsWith(turnQueueOf('')))) {
     const name = nameOfQueue(queue, stored)
@@ -42,7 +47,10 @@ export async function listDefinitions(parts: RunParts, call: CallOptions): Promi
     queuesByName.set(name, [...(queuesByName.get(name) ?? []), queue])
   }
   const definitions = [...queuesByName].map(async ([name, own]) => {
-    const [runs, workers] = [stored.find((each) => each.name === name), await workersOf(parts, own, call)]
+    const [runs, workers] = [
+      stored.find((each) => each.name === name),
+      await workersOf(parts.store, own, call),
+    ]
     return runs === undefined && workers.length === 0 ? [] : [{ name, ...noRuns, ...runs, workers }]
   })
   return (await Promise.all(definitions)).flat().sort((a, b) => (a.name < b.name ? -1 : 1))
@@ -66,13 +74,15 @@ function nameOfQueue(queue: string, stored: readonly Stored[]): string {
 }
 
 async function workersOf(
-  { jobs }: RunParts,
+  store: Store,
   queues: readonly string[],
   call: CallOptions,
 ): Promise<WorkflowWorker[]> {
   const workers = new Map<string, WorkflowWorker>()
   for (const queue of queues)
-    for await (const { program, althing } of jobs.workers?.(queue, call) ?? [])
+    for await (const kv of keysIn(store, new QueueKeys(queue).range('members'), call)) {
+      const { program, althing } = recordIn<ProcessRecord>(kv)
       workers.set(program, { program, version: knownVersion(althing) ?? undefined })
+    }
   return [...workers.values()].sort((a, b) => (a.program < b.program ? -1 : 1))
 }

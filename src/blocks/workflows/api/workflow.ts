@@ -54,10 +54,12 @@ import { awaitResult, type ResultOptions } from '../../../core/block/result-wait
 import { endOutput, reopenOutput } from '../engine/run-output.ts'
 import { Endings, type OpenNotices } from '../../queues/endings.ts'
 import type { MissedPolicy } from '../../cron/cron-types.ts'
-import type { RepeatedJob, RepeatOption } from '../../queues/repeats.ts'
+import { repeatData, type RepeatedJob, type RepeatOption, repeatOptionNames } from '../../queues/repeats.ts'
 import { type Listing, listing } from '../../../core/contracts/listing.ts'
-import type { RunJobs, Schedules } from '../storage/run-jobs.ts'
+import { type RepeatedStart, type Schedules, stagedJobOf } from '../storage/run-jobs.ts'
 import type { RunHead } from '../storage/run-store.ts'
+import type { JobStaging } from '../storage/job-staging.ts'
+import { QueueKeys } from '../../queues/queue-keys.ts'
 
 /** The schedule of `Workflow.repeat`, and the options of each run. Set either `cron` or `every`. */
 export interface RepeatedStartOptions
@@ -203,8 +205,9 @@ export class Workflow<Input = unknown, Result = unknown> {
     const { id = generatedId(record) } = options
     const path = this.#pathOf(id)
     if (transaction === undefined) return { id, ...(await this.#start(path, record, options)) }
-    const jobs = await this.#sqlJobs('start')
-    await jobs.stage(transaction, { path, record }, { signal })
+    const staging = await this.#staging('start')
+    const job = { path, id: stagedJobOf(path), priority: record.priority }
+    await staging.add(transaction, { path, record }, [job], { signal })
     return { id }
   }
 
@@ -256,23 +259,15 @@ export class Workflow<Input = unknown, Result = unknown> {
    * ```
    */
   async repeat(id: string, input: Input, options: RepeatedStartOptions): Promise<void> {
-    assertKnownOptions(options, [
-      'cron',
-      'timeZone',
-      'every',
-      'missed',
-      'maxMissed',
-      'standalone',
-      ...runOptionNames,
-    ])
-    const [{ world }, schedules] = [this.#parts, this.#schedules()]
+    assertKnownOptions(options, [...repeatOptionNames, ...runOptionNames])
+    const [{ store, world }, schedules] = [this.#parts, this.#schedules()]
     const { cron, timeZone, every, missed, maxMissed, standalone, signal } = options
     const checked = this.#form.schema ? await checkedData(this.#form.schema, input, 'input') : input
     const owned = ownershipIn(world, options)
     // Each run derives a seed of its own.
     const each = { ...newRecord(world, this.#form, checked, options), ...owned, seed: undefined }
     // Idempotency keys derive from it. So an occurrence that a restore brings back keeps its keys, across deploys too.
-    const stored = await this.#parts.jobs.repeatedStart?.(this.#form.queue, id, { signal })
+    const stored = await repeatData<RepeatedStart>(store, new QueueKeys(this.#form.queue), id, { signal })
     each.nonce = stored?.each.nonce ?? each.nonce
     const schedule = { cron, timeZone, every, missed, maxMissed, standalone, signal, priority: each.priority }
     await schedules.repeat(id, { repeats: this.name, each }, schedule)
@@ -401,10 +396,10 @@ export class Workflow<Input = unknown, Result = unknown> {
       return (await this.#finding(id, options, () =>
         sendSignal(this.#parts, path, signal, callOf(options)),
       )) as SignalOutcome
-    const jobs = await this.#sqlJobs('be signalled')
-    const staged = { path, signal: { ...signal, key: signal.key ?? jobs.newId() } }
+    const parts = { ...this.#parts, staging: await this.#staging('be signalled') }
+    const staged = { path, signal: { ...signal, key: signal.key ?? parts.jobs.newId() } }
     return await this.#finding(id, options, () =>
-      stageSignal({ ...this.#parts, jobs }, transaction, staged, callOf(options), readLatest),
+      stageSignal(parts, transaction, staged, callOf(options), readLatest),
     )
   }
 
@@ -670,9 +665,9 @@ export class Workflow<Input = unknown, Result = unknown> {
     return this.#parts.jobs.schedules(this.#form.queue)
   }
 
-  async #sqlJobs(action: string): Promise<Required<RunJobs>> {
-    const { jobs } = this.#parts
-    if (await jobs.canStage?.(this.#form.queue)) return jobs as Required<RunJobs>
+  async #staging(action: string): Promise<JobStaging> {
+    const staging = await this.#parts.jobs.staging?.(this.#form.queue)
+    if (staging !== undefined) return staging
     throw refusal(
       'invalid-argument',
       `a workflow can ${action} in an SQL transaction only if the store is on PostgreSQL; use an outbox`,

@@ -164,7 +164,7 @@ export class RunDriver {
 
   #lend(queue: string, count: number): void {
     this.parts.jobs.lend?.(queue, count)
-    this.parts.ownTasks?.lend?.(queue, count)
+    this.parts.ownTasks?.lend(queue, count)
   }
 
   #work(queue: string, concurrency: number, task: Handler<RunJob>, shared: SharedOptions): void {
@@ -314,7 +314,7 @@ export class RunDriver {
     }
     const key = (interrupted ?? cancel) === undefined && shareKeyOf(stored, definition.takesTurns)
     if (key && (await shares.yields(job, queue, key, stored.priority))) return
-    if (interrupted === undefined && worker && (await jobs.sticky?.offer(queue, job, worker))) return
+    if (interrupted === undefined && worker && (await jobs.offers?.offerTo(worker, queue, job))) return
     const run = this.#cache.take(path)
     const isWarm = run?.definition === definition && run.length >= resumedFrom && run.mayResumeAt(head)
     const whole = isWarm ? run.journal.run : await runs.load(head, {}, run?.journal.run)
@@ -326,7 +326,7 @@ export class RunDriver {
     const mayTimeOut = record.deadlineMs !== undefined && mayBeCancelled(record)
     if (record.queue === queue && (record.parked === undefined || mayTimeOut))
       await this.#task(isWarm ? run : new WorkflowRun(journal, definition), async () => {
-        if (await jobs.mayPassOn?.(queue, job)) throw new Misfit()
+        if (await jobs.offers?.mayOfferToAll(queue, job)) throw new Misfit()
       })
   }
 

@@ -9,21 +9,22 @@ import { withUnreadSignal } from '../model/unresolved.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { sendSignal, sentIdOf, type SignalOutcome } from './signals.ts'
 import { receiptOf } from './staged-start.ts'
-import type { RunJobs, StagedJob, StagedSignal } from '../storage/run-jobs.ts'
+import type { StagedJob, StagedSignal } from '../storage/run-jobs.ts'
 import { awaitsRepair, placeOf, type RunRecord, unknownRun } from '../model/run-record.ts'
+import type { JobStaging } from '../storage/job-staging.ts'
 
 /** The outcome is that of the workflow as the transaction sees it, or else as `readLatest` does. Throws `not-found`. */
 export async function stageSignal(
-  { runs, jobs }: RunParts & { readonly jobs: Required<RunJobs> },
+  { runs, jobs, staging }: RunParts & { readonly staging: JobStaging },
   transaction: SqlTransaction,
   staged: StagedSignal,
   options: WriteOptions,
   readLatest?: () => Promise<RunRecord>,
 ): Promise<SignalOutcome> {
   const { path, signal } = staged
-  const reads = runs.within(transaction, signal.queue)
+  const reads = runs.within(transaction)
   let run = await reads.record(path)
-  const start = run ? undefined : (await jobs.stagedIn(transaction, signal.queue, path))?.record
+  const start = run ? undefined : (await staging.findStartIn(transaction, path))?.record
   // Without the job of a staged start, a worker may just have stored the record.
   run ??= start ?? (await reads.record(path))
   if (await reads.hasReceipt(sentIdOf(path, signal.name, signal.key))) return 'duplicate'
@@ -31,7 +32,7 @@ export async function stageSignal(
   if (run === undefined) throw unknownRun(path)
   if (awaitsRepair(run)) {
     const refused = { ...staged, startMs: run.atMs, isRefused: true } as const
-    await jobs.stageJobs(transaction, refused, [{ id: jobs.newId(), path: `/${path}` }], options)
+    await staging.add(transaction, refused, [{ id: jobs.newId(), path: `/${path}` }], options)
   }
   if (run.state !== 'running') return 'ended'
   const data = {
@@ -39,7 +40,7 @@ export async function stageSignal(
     startMs: start ? undefined : run.atMs,
     start: start && { nonce: start.nonce, atMs: start.atMs },
   }
-  return (await jobs.stageJobs(transaction, data, jobsOf(staged, run.priority), options))
+  return (await staging.add(transaction, data, jobsOf(staged, run.priority), options))
     ? 'accepted'
     : 'duplicate'
 }

@@ -36,8 +36,9 @@ export async function takeStagedStart(
 ): Promise<boolean> {
   const { jobs } = parts
   try {
-    if (jobs.staged === undefined || (await jobs.canStage?.(queue)) !== true) return false
-    const start = await jobs.staged(queue, path, { signal, timeoutMs })
+    const staging = await jobs.staging?.(queue)
+    if (staging === undefined) return false
+    const start = await staging.findStart(path, { signal, timeoutMs })
     if (start === undefined) return true
     await storeStagedStart(parts, start, { signal, timeoutMs })
     await jobs.remove(queue, stagedJobOf(path))

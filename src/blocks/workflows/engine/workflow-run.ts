@@ -127,7 +127,7 @@ export class WorkflowRun {
           record.parked,
         )
       const isSticky = this.#onlyWaits && this.length >= stickyFrom && execution.world.isServerless !== true
-      const worker = isSticky ? journal.parts.jobs.sticky?.name() : undefined
+      const worker = isSticky ? journal.parts.jobs.offers?.name() : undefined
       const turn = restingTurn(record, this.definition.uncounted)
       await journal.rest(Math.min(this.#dueMs(), execution.deadlineMs), execution.handedTo, worker, turn)
     } finally {

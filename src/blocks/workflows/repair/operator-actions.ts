@@ -29,9 +29,9 @@ type Outcome = Promise<boolean | undefined>
 const conflictsBeforeStop = 3
 const childrenAtOnce = 32
 
-export async function interruptTask({ jobs, runs }: RunParts, run: RunHead): Promise<void> {
+export async function interruptTask({ jobs, ownTasks }: RunParts, run: RunHead): Promise<void> {
   const { queue, job } = run.record
-  await runs.interrupt?.(run)
+  await ownTasks?.interrupt(run)
   if (job !== undefined) await jobs.interrupt(queue, job)
 }
 

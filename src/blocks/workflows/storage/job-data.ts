@@ -1,6 +1,10 @@
-// The data of the jobs in a workflow's queue.
+// The jobs in a workflow's queue, and their data.
 import type { RunRecord } from '../model/run-record.ts'
-import type { RepeatedStart, Staged, Wake } from './run-jobs.ts'
+import { jobKeyOf, type RepeatedStart, type Staged, type StagedJob, type Wake } from './run-jobs.ts'
+import type { QueueLink } from '../../queues/queue-link.ts'
+import { type Addition, additionOf } from '../../queues/job-addition.ts'
+import { headerFrom } from '../../queues/job-options.ts'
+import { jobBody } from '../../queues/job-record.ts'
 
 type DelayedStart = { readonly path: string; readonly delayed: RunRecord }
 type DueRun = { readonly due: string }
@@ -21,4 +25,11 @@ export function workIn(data: JobData): string | Staged | RepeatedStart {
   if (typeof data === 'string') return data
   if ('due' in data) return data.due
   return 'delayed' in data ? { path: data.path, record: data.delayed } : data
+}
+
+export function jobOf(link: QueueLink, job: StagedJob & Pick<Wake, 'delayMs'>, data: string): Addition {
+  const { id, path, delayMs, priority } = job
+  const atMs = link.world.clock.wallMs()
+  const header = headerFrom({ key: jobKeyOf(path), priority, delay: delayMs || undefined }, atMs)
+  return additionOf(link.keys, id, jobBody(header, data), atMs, true, header)
 }

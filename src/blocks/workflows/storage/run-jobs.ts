@@ -1,16 +1,15 @@
 // A job only says "look at this run". The queue gives out one job of a run at a time, and again if its process dies.
 import type { CoStatement } from '../../queues/stored-statements.ts'
 import type { LentSlots } from '../../../core/admission/work-wait.ts'
-import type { ProcessRecord } from '../../../core/base/version.ts'
 import { digestOf } from '../../../core/block/digest.ts'
 import type { Shortcut } from '../../../core/block/owned-work.ts'
-import type { SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
-import type { CallOptions, Fence, WriteOptions } from '../../../core/contracts/store.ts'
+import type { Fence } from '../../../core/contracts/store.ts'
 import type { Queue } from '../../queues/queue.ts'
 import type { QueueSettingsOptions } from '../../queues/queue-settings.ts'
 import type { RunRecord } from '../model/run-record.ts'
-import type { RunCommit, RunStore } from './run-store.ts'
+import type { RunCommit, RunHead, RunStore } from './run-store.ts'
 import type { World } from '../../../core/contracts/world.ts'
+import type { JobStaging } from './job-staging.ts'
 
 export interface TurnLimits {
   readonly concurrency: number
@@ -83,6 +82,8 @@ export type StagedJob = Pick<Wake, 'id' | 'path' | 'priority'>
 
 /** Begins the id of a job whose first attempt counts as the second. */
 export const redeliveryPrefix = 'again-'
+/** The delay of a job whose task was interrupted. */
+export const againMs = 500
 
 export const jobKeyOf = (path: string): string => (path.length > 256 ? digestOf(path) : path)
 export const stagedJobOf = (path: string): string => `start-${digestOf(path)}`
@@ -121,9 +122,11 @@ export interface OwnTasks {
   /** Returns the handler for the queue's jobs. Both kinds of task count towards `concurrency`. */
   share(queue: string, concurrency: number, handle: Handler<RunJob>): Handler<RunJob>
   /** See `RunJobs.lend`. */
-  lend?(queue: string, count: number): void
+  lend(queue: string, count: number): void
   /** Commits a start, and passes its job straight to the handler. `undefined`: commit it as usual. */
   start(commit: RunCommit): Promise<boolean | undefined> | undefined
+  /** Stops the task of this run in any process, if it has no job. The run gets one shortly afterwards. */
+  interrupt(run: RunHead): Promise<void>
   /** The paths of their runs. */
   running(): string[]
   /** Starts no more of them for this queue, or for any, and waits for those that are running. */
@@ -131,36 +134,25 @@ export interface OwnTasks {
   close(): Promise<void>
 }
 
+/** Passes a job on to a worker that suits its run better. */
+export interface Offers {
+  /** The name under which this process takes offers from now on. */
+  name(): string
+  /** For a run that this other worker has in memory. Offers each job at most once. False: run it here. */
+  offerTo(worker: string, queue: string, job: RunJob): Promise<boolean>
+  /** For a run that this worker cannot replay. True: throw {@link Misfit}, since another may have the code. */
+  mayOfferToAll(queue: string, job: RunJob): Promise<boolean>
+}
+
 /** The queue as the engine sees it. Jobs are added by `RunCommit.wake`. The test kit has one that skips time. */
 export interface RunJobs {
   /** Of the owners' hooks in this process. */
   readonly shortcuts?: Map<string, Shortcut>
-  /** Routes jobs to the worker that has their run in memory. */
-  readonly sticky?: {
-    /** The name under which this process takes offers from now on. */
-    name(): string
-    /** Offers each job at most once. False: run it here. */
-    offer(queue: string, job: RunJob, worker: string): Promise<boolean>
-  }
-  /** For a job whose run this worker cannot replay. True: throw {@link Misfit}, since another may have the code. */
-  mayPassOn?(queue: string, job: RunJob): Promise<boolean>
+  readonly offers?: Offers
   /** Generates an id that sorts after all earlier ones. */
   newId(): string
-  /** Whether a workflow can start in a SQL transaction on this engine. */
-  canStage?(queue: string): Promise<boolean>
-  /** Adds the job that starts a workflow, in the user's transaction. */
-  stage?(transaction: SqlTransaction, start: StagedStart, options: CallOptions): Promise<void>
-  /** Adds jobs with this data, using only the connection of the user's transaction. False: an id is taken. */
-  stageJobs?(
-    transaction: SqlTransaction,
-    data: Staged,
-    jobs: readonly StagedJob[],
-    options: WriteOptions,
-  ): Promise<boolean>
-  /** Like `staged`, as the user's transaction sees it. */
-  stagedIn?(transaction: SqlTransaction, queue: string, path: string): Promise<StagedStart | undefined>
-  /** Reads the job that starts a workflow, if it has committed and no worker has finished it. */
-  staged?(queue: string, path: string, options: CallOptions): Promise<StagedStart | undefined>
+  /** `undefined`: the jobs of this engine cannot join a SQL transaction. */
+  staging?(queue: string): Promise<JobStaging | undefined>
   /** Removes a job that has not begun. */
   remove(queue: string, id: string): Promise<unknown>
   /** Interrupts an active job, which is redelivered shortly afterwards. */
@@ -178,14 +170,8 @@ export interface RunJobs {
   /** Whether jobs may be waiting for this process's worker. */
   hasBacklog?(queue: string): boolean
   schedules(queue: string): Schedules
-  /** The start that this schedule repeats, if it is stored. */
-  repeatedStart?(queue: string, id: string, options: CallOptions): Promise<RepeatedStart | undefined>
   /** Begins the queue's keyed runs within these limits. Without limits, it stops doing so. */
   takeTurns?(parts: TurnParts, queue: string, limits: TurnLimits | undefined): void
-  /** The queues whose names begin so, including all that have a worker. */
-  queues?(prefix: string, options: CallOptions): Promise<string[]>
-  /** The processes that work on the queue. */
-  workers?(queue: string, options: CallOptions): AsyncIterable<ProcessRecord>
   /** Drains the queue's worker. Another may start meanwhile. */
   stop?(queue: string): Promise<void>
   /** Whether this process's worker for the queue has stopped taking jobs. */

@@ -216,8 +216,6 @@ export interface RunStore {
    * `again`: the run has moved within the store, and nothing was written. Make the commit anew.
    */
   advance(job: RunJob, commit: RunCommit): Promise<boolean | 'again'>
-  /** Stops a task of this run that has no job. The run gets one shortly afterwards. */
-  interrupt?(run: RunHead): Promise<void>
   /** For `RunCommit.passenger`. */
   transaction(): StoreChanges
 
@@ -244,8 +242,8 @@ export interface RunStore {
   /** Waits for the reply. `undefined`: no update has this id. */
   replied(id: string, signal: AbortSignal): Promise<UpdateReply | undefined>
 
-  /** Reads as the user's open SQL transaction sees the store. `queue` is one of the run's. */
-  within(transaction: SqlTransaction, queue: string): SqlReads
+  /** Reads as the user's open SQL transaction sees the store. */
+  within(transaction: SqlTransaction): SqlReads
   /** Removes the runs, receipts and replies whose time is up. Any number of processes may do so at once. */
   sweep(nowMs: number, signal: AbortSignal): Promise<void>
 }

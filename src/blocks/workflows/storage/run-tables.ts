@@ -10,11 +10,6 @@ import type { World } from '../../../core/contracts/world.ts'
 export interface TableJobs extends RunJobs {
   /** The jobs of a wake, each with the engine's name for its queue. */
   additionsOf(wake: Wake): { readonly queue: string; readonly job: JobToAdd }[]
-  /** A job whose first attempt counts as the second, for a run whose task had none. */
-  redeliveryOf(
-    run: { readonly path: string; readonly record: Pick<RunRecord, 'queue' | 'priority'> },
-    isDelayed: boolean,
-  ): Wake
   /** A hook around each try of a task's commit. Tests use it to simulate crashes. */
   advancing?(commit: RunCommit, send: () => Promise<boolean>): Promise<boolean>
 }

@@ -5,11 +5,6 @@ export function jobFenceKey(queue: string, worker: string, id: string): string {
   return `${prefix}${queue}/active/${worker}/${id}`
 }
 
-/** Exists while the queue has a job of this id. */
-export function jobPresenceKey(queue: string, id: string): string {
-  return `${prefix}${queue}/job/${id}`
-}
-
 /** A job's record begins with its token and its worker, in this format of Lua's `struct`. */
 export const jobRecordStart = '>ds'
 

@@ -52,11 +52,9 @@ class InterimJobs implements SqlJobStore {
   readonly list: JobStore['list'] = (queue, query, call) =>
     this.#use(call, (jobs) => jobs.list(queue, query, call))
   readonly status: JobStore['status'] = (queue, call) => this.#use(call, (jobs) => jobs.status(queue, call))
-  readonly isAbsent: JobStore['isAbsent'] = (queue, id) => this.#keys.isAbsent(queue, id)
   readonly sql: SqlJobs = {
     add: async (...given) => await (await this.#sql()).add(...given),
-    bodyOf: async (...given) => await (await this.#sql()).bodyOf?.(...given),
-    has: async (...given) => await (await this.#sql()).has?.(...given),
+    bodyOf: async (...given) => await (await this.#sql()).bodyOf(...given),
     readKey: async (...given) => await (await this.#sql()).readKey(...given),
     end: async (...given) => await (await this.#sql()).end(...given),
   }

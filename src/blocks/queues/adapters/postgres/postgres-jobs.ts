@@ -12,7 +12,7 @@ import {
   storedStates,
 } from '../../../../core/contracts/job-store.ts'
 import type { SqlJobs, SqlJobStore } from '../../../../core/contracts/sql-jobs.ts'
-import type { CallOptions, Compare } from '../../../../core/contracts/store.ts'
+import type { CallOptions } from '../../../../core/contracts/store.ts'
 import { invalidArgument } from '../../../../core/contracts/errors.ts'
 import { closedError } from '../../../../cluster/store/command-store.ts'
 import type { PostgresAccess } from '../../../../engines/postgres/open-postgres-store.ts'
@@ -23,7 +23,6 @@ import { asciiJson, type JobJson, jobOf } from './job-json.ts'
 import { jobSchema } from './job-schema.ts'
 import { atomicJobsMax } from './job-steps.ts'
 import { QueueNotices } from './queue-notices.ts'
-import { jobKey } from './sql/store-keys.ts'
 import { is } from './sql/tables.ts'
 import { StagedNotices } from './staged-notices.ts'
 import { StagedJobs } from './staged-jobs.ts'
@@ -173,10 +172,6 @@ class PostgresJobs implements SqlJobStore {
         if (kind !== 'events') hear(kind, isInitial)
       },
     )
-  }
-
-  isAbsent(queue: string, id: string): Compare {
-    return { target: 'version', key: jobKey('job', queue, id), op: '=', value: 0 }
   }
 
   async close(): Promise<void> {

@@ -75,10 +75,6 @@ export class StagedJobs implements SqlJobs {
     return reply === null ? undefined : (json.parse(reply) as string)
   }
 
-  async has(transaction: SqlTransaction, queue: string, id: string): Promise<boolean> {
-    return (await this.bodyOf(transaction, queue, id)) !== undefined
-  }
-
   async #stage(
     transaction: SqlTransaction,
     queue: string,

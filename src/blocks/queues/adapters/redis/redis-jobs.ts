@@ -14,14 +14,13 @@ import type {
   StoredJobPage,
 } from '../../../../core/contracts/job-store.ts'
 import { isStoreFull } from '../../../../core/contracts/store-reserve.ts'
-import type { CallOptions, Compare } from '../../../../core/contracts/store.ts'
+import type { CallOptions } from '../../../../core/contracts/store.ts'
 import { untilAborted } from '../../../../core/contracts/waiting.ts'
 import type { RedisAccess } from '../../../../engines/engine-adapters.ts'
 import { BatchQueue } from '../../../../engines/polling/batch-queue.ts'
 import { Calls, mayPass } from '../../../../engines/polling/calls.ts'
 import type { RedisArgument } from '../../../../engines/redis/library.ts'
 import type { ScriptCall } from '../../../../engines/redis/redis-connection.ts'
-import { jobPresenceKey } from '../../../../engines/redis/scripts/job-keys.ts'
 import { Channels } from '../../../../engines/redis/channels.ts'
 import { plainArgs } from './plain-call.ts'
 import { eventsOf, jobsOf, type RawStatus, type RawStepReply, statusOf, stepReplyOf } from './replies.ts'
@@ -189,10 +188,6 @@ export class RedisJobs implements JobStore {
       if (message !== 'taken') hear('work')
       if (message !== 'work') hear('taken')
     })
-  }
-
-  isAbsent(queue: string, id: string): Compare {
-    return { target: 'createRevision', key: jobPresenceKey(queue, id), op: '=', value: 0 }
   }
 
   close(): Promise<void> {

@@ -1,5 +1,4 @@
 import { prefixRange } from '../../../../core/base/bytes.ts'
-import { isAbsent } from '../../../../core/block/key-operations.ts'
 import { refusal } from '../../../../core/contracts/errors.ts'
 import type {
   JobEventBatch,
@@ -13,7 +12,7 @@ import type {
   StoredJob,
   StoredJobPage,
 } from '../../../../core/contracts/job-store.ts'
-import { type CallOptions, type Compare, limitsOf, type Store } from '../../../../core/contracts/store.ts'
+import { type CallOptions, limitsOf, type Store } from '../../../../core/contracts/store.ts'
 import { prefixOf, queuesRoot } from '../../model/layout.ts'
 import { QueueState } from '../../model/queue-state.ts'
 import { pageOf, statusOf } from '../../model/reads.ts'
@@ -128,10 +127,6 @@ export class StoreJobs implements JobStore {
     if (!this.#isClosed)
       followNotices({ store: this.#store, world: this.#world }, { queue, worker }, hear, signal)
     return stop
-  }
-
-  isAbsent(queue: string, id: string): Compare {
-    return isAbsent(`${prefixOf(queue)}job/${id}`)
   }
 
   close(): Promise<void> {

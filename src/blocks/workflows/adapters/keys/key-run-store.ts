@@ -256,8 +256,8 @@ export class KeyRunStore implements RunStore {
     return kv && recordIn<UpdateReply>(kv)
   }
 
-  within(transaction: SqlTransaction, queue: string): SqlReads {
-    const read = (key: string) => this.#parts.jobs.sqlOf?.(queue).sql.readKey(transaction, key)
+  within(transaction: SqlTransaction): SqlReads {
+    const read = (key: string) => this.#parts.jobs.readKey?.(transaction, key)
     return {
       async record(path) {
         const value = (await read(keys.open + path)) ?? (await read(keys.ended + path))

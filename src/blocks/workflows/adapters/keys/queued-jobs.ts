@@ -3,64 +3,47 @@ import { detached } from '../../../../core/base/async-context.ts'
 import { Batcher } from '../../../../core/base/batcher.ts'
 import { textFromBytes } from '../../../../core/base/bytes.ts'
 import { errorText } from '../../../../core/base/error-text.ts'
-import type { ProcessRecord } from '../../../../core/base/version.ts'
-import { putJson, recordIn } from '../../../../core/block/key-operations.ts'
+import { putJson } from '../../../../core/block/key-operations.ts'
 import type { Shortcut } from '../../../../core/block/owned-work.ts'
-import { keysIn } from '../../../../core/block/range-pages.ts'
 import { Service } from '../../../../core/block/service.ts'
 import { reportFailure } from '../../../../core/contracts/background-failure.ts'
 import { isAlthingError } from '../../../../core/contracts/errors.ts'
-import type { SqlJobs, SqlTransaction } from '../../../../core/contracts/sql-jobs.ts'
+import type { SqlTransaction } from '../../../../core/contracts/sql-jobs.ts'
 import { isStoreFull } from '../../../../core/contracts/store-reserve.ts'
-import {
-  type CallOptions,
-  limitsOf,
-  type Operation,
-  type WriteOptions,
-} from '../../../../core/contracts/store.ts'
-import { storedNames } from '../../../../core/messages/stored-names.ts'
+import { limitsOf, type Operation, type WriteOptions } from '../../../../core/contracts/store.ts'
 import { Uuids } from '../../../ids/uuids.ts'
 import { ActiveDelivery } from '../../../queues/delivery.ts'
 import type { OpenNotices } from '../../../queues/endings.ts'
 import { inboxWrites } from '../../../queues/inbox.ts'
-import { type Addition, additionOf } from '../../../queues/job-addition.ts'
+import type { Addition } from '../../../queues/job-addition.ts'
 import { retryAfter } from '../../../../core/retries/retry-errors.ts'
-import { JobIntake } from '../../../queues/job-intake.ts'
-import { headerFrom } from '../../../queues/job-options.ts'
-import { assertFits, dataTextIn, jobBody } from '../../../queues/job-record.ts'
 import type { Queue } from '../../../queues/queue.ts'
 import type { QueueLink } from '../../../queues/queue-link.ts'
 import { QueueService, type QueueServiceOptions, type QueueWorks } from '../../../queues/queue-service.ts'
 import { type CoStatement, coStatement } from '../../../queues/stored-statements.ts'
 import type { JobWorker } from '../../../queues/worker.ts'
-import { QueueKeys, queuesPrefix } from '../../../queues/queue-keys.ts'
 import type { KeyedJobs, Write } from '../../storage/keyed-jobs.ts'
 import { keys } from './run-keys.ts'
 import {
+  againMs,
   type DataHandler,
   type Handler,
-  jobKeyOf,
   LeftToOthers,
   Misfit,
   redeliveryPrefix,
   type RepeatedStart,
   type RunJob,
   type Schedules,
-  type Staged,
-  type StagedJob,
-  stagedJobOf,
-  type StagedStart,
   type TurnLimits,
   type TurnParts,
   turnQueueOf,
   type Wake,
 } from '../../storage/run-jobs.ts'
-import { repeatData } from '../../../queues/repeats.ts'
-import { type JobData, stagedText, wakeText, workIn } from '../../storage/job-data.ts'
-import { MisfitJobs } from './misfit-jobs.ts'
-import { StickyJobs } from './sticky-jobs.ts'
+import { type JobData, jobOf, wakeText, workIn } from '../../storage/job-data.ts'
+import { JobStaging } from '../../storage/job-staging.ts'
 import { KeyTurns } from '../../storage/key-turns.ts'
 import type { TableJobs } from '../../storage/run-tables.ts'
+import { JobOffers } from './job-offers.ts'
 
 interface Due extends Write {
   readonly addition: Addition
@@ -75,12 +58,10 @@ const runQueue = {
   backoff: { first: 100, max: 5_000 },
   results: { max: 0 },
 }
-const againMs = 500
 
 export class QueuedJobs implements KeyedJobs, TableJobs {
-  readonly sticky: StickyJobs
+  readonly offers: JobOffers
   readonly shortcuts = new Map<string, Shortcut>()
-  readonly #misfits: MisfitJobs
   readonly #queues: QueueService
   readonly #options: QueueServiceOptions
   readonly #ids: Uuids
@@ -97,8 +78,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
   constructor(options: QueueServiceOptions) {
     this.#options = options
     this.#queues = new QueueService(options)
-    this.sticky = new StickyJobs(this.works.links)
-    this.#misfits = new MisfitJobs(this.works.links)
+    this.offers = new JobOffers(this.works.links)
     this.#ids = new Uuids(options.world)
   }
 
@@ -143,11 +123,6 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
     return wake.turn === undefined ? [own] : [own, this.#turnOf(wake, wake.turn)]
   }
 
-  redeliveryOf(...[{ path, record }, isDelayed]: Parameters<TableJobs['redeliveryOf']>): Wake {
-    const { queue, priority } = record
-    return { queue, path, priority, id: redeliveryPrefix + this.newId(), delayMs: isDelayed ? againMs : 0 }
-  }
-
   /** The queue's worker leaves this much of its concurrency to tasks without a job. */
   reserve(queue: string, count: number): void {
     const limit = this.#limits.get(queue)
@@ -184,61 +159,13 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
     this.#turns.set(queue, new KeyTurns(parts, this.#queues, queue, limits))
   }
 
-  async canStage(queue: string): Promise<boolean> {
-    return (await this.#link(queue).jobs.sql.isSupported?.()) !== false
+  async staging(queue: string): Promise<JobStaging | undefined> {
+    const link = this.#link(queue)
+    return (await link.jobs.hasSql()) ? new JobStaging(link) : undefined
   }
 
-  async stage(transaction: SqlTransaction, start: StagedStart, options: CallOptions): Promise<void> {
-    const { path, record } = start
-    await this.stageJobs(
-      transaction,
-      start,
-      [{ path, id: stagedJobOf(path), priority: record.priority }],
-      options,
-    )
-  }
-
-  async stageJobs(
-    transaction: SqlTransaction,
-    staged: Staged,
-    jobs: readonly StagedJob[],
-    options: WriteOptions,
-  ): Promise<boolean> {
-    const link = this.#link(('signal' in staged ? staged.signal : staged.record).queue)
-    const data = stagedText(staged)
-    assertFits('data', Buffer.byteLength(data), limitsOf(link.store.capabilities))
-    const additions = jobs.map((job) => jobOf(link, job, data))
-    return (await JobIntake.of(link).addIn(transaction, additions, options)).every(Boolean)
-  }
-
-  sqlOf(name: string): { readonly sql: SqlJobs; readonly queue: string } {
-    const { jobs, queue } = this.#link(name)
-    return { sql: jobs.sql, queue }
-  }
-
-  async stagedIn(transaction: SqlTransaction, name: string, path: string): Promise<StagedStart | undefined> {
-    const { sql, queue } = this.sqlOf(name)
-    const body = await sql.bodyOf?.(transaction, queue, stagedJobOf(path))
-    return body ? startIn(body) : undefined
-  }
-
-  async queues(prefix: string, options: CallOptions): Promise<string[]> {
-    const rests = await storedNames(
-      this.#options.store,
-      queuesPrefix + new QueueKeys(prefix).segment,
-      options,
-    )
-    return rests.map((rest) => prefix + rest)
-  }
-
-  async *workers(queue: string, options: CallOptions): AsyncIterable<ProcessRecord> {
-    for await (const kv of keysIn(this.#options.store, new QueueKeys(queue).range('members'), options))
-      yield recordIn<ProcessRecord>(kv)
-  }
-
-  async staged(queue: string, path: string, options: CallOptions): Promise<StagedStart | undefined> {
-    const job = await this.#link(queue).get(stagedJobOf(path), options)
-    return job?.body ? startIn(job.body) : undefined
+  readKey(transaction: SqlTransaction, key: string): Promise<Uint8Array | undefined> {
+    return this.works.links.jobs.sql.readKey(transaction, key)
   }
 
   remove(queue: string, id: string): Promise<unknown> {
@@ -262,7 +189,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
     if (this.#workers.has(queue)) return this.reserve(queue, reserved)
     this.#draining.delete(queue)
     const { world } = this.#options
-    if (world.isServerless !== true) this.#misfits.listen((each) => this.#workers.has(each))
+    if (world.isServerless !== true) this.offers.listen((each) => this.#workers.has(each))
     const handler = (given: RunJob): Promise<void> => {
       const data = workIn(given.data as JobData)
       const { id } = given
@@ -276,7 +203,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
       return (typeof data === 'string' ? (this.#handlers.get(queue) ?? handle)(job) : store(data, id))
         .finally(() => this.#running.delete(job))
         .catch((error: unknown) => {
-          if (error instanceof Misfit) return this.#misfits.offer(queue, given)
+          if (error instanceof Misfit) return this.offers.offerToAll(queue, given)
           if (error instanceof LeftToOthers) throw retryAfter(error.delayMs, error.message, { counts: false })
           // The job must come again however long this lasts.
           reportFailure(world, 'a workflow was interrupted; retrying', error, { queue })
@@ -287,16 +214,8 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
     this.#workers.set(queue, this.queue(queue, runQueue).process(handler, options))
   }
 
-  mayPassOn(queue: string, job: RunJob): Promise<boolean> {
-    return this.#misfits.mayOffer(queue, job)
-  }
-
   schedules(queue: string): Schedules {
     return this.queue(queue) as unknown as Queue<RepeatedStart>
-  }
-
-  async repeatedStart(queue: string, id: string, options: CallOptions): Promise<RepeatedStart | undefined> {
-    return (await repeatData(this.#link(queue), id, options)) as RepeatedStart | undefined
   }
 
   async stop(queue: string): Promise<void> {
@@ -320,8 +239,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
   }
 
   async drain(ownTasks?: Promise<void>): Promise<void> {
-    this.sticky.close()
-    this.#misfits.close()
+    this.offers.close()
     for (const turns of this.#turns.values()) void turns.close()
     for (const queue of this.#workers.keys()) this.#draining.add(queue)
     await Promise.all([...this.#workers.values(), ...this.#stopping].map((worker) => worker.drain()))
@@ -331,8 +249,7 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
   }
 
   close(): Promise<void> {
-    this.sticky.close()
-    this.#misfits.close()
+    this.offers.close()
     return this.#queues.close()
   }
 
@@ -356,18 +273,6 @@ export class QueuedJobs implements KeyedJobs, TableJobs {
     this.#batchers.set(link, batcher)
     return batcher
   }
-}
-
-function startIn(body: string): StagedStart {
-  return workIn(JSON.parse(dataTextIn(body)) as JobData) as StagedStart
-}
-
-function jobOf(link: QueueLink, job: StagedJob & Pick<Wake, 'delayMs'>, data: string): Addition {
-  const { id, path, delayMs, priority } = job
-  const atMs = link.world.clock.wallMs()
-  const key = jobKeyOf(path)
-  const header = headerFrom({ key, priority, delay: delayMs || undefined }, atMs)
-  return additionOf(link.keys, id, jobBody(header, data), atMs, true, header)
 }
 
 /** None of a group writes a key that another reads or writes. Signals to one workflow may share the write of its mailbox. */

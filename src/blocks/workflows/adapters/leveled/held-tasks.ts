@@ -16,9 +16,17 @@ import { currentTraceparent } from '../../../../core/messages/message.ts'
 import { handleTraced } from '../../../../core/messages/traced-handler.ts'
 import { jobScope } from '../../../queues/job-scope.ts'
 import type { QueuedJobs } from '../keys/queued-jobs.ts'
-import { type Handler, LeftToOthers, type OwnTasks, type RunJob, type Wake } from '../../storage/run-jobs.ts'
+import {
+  againMs,
+  type Handler,
+  LeftToOthers,
+  type OwnTasks,
+  redeliveryPrefix,
+  type RunJob,
+  type Wake,
+} from '../../storage/run-jobs.ts'
 import type { RunLevel } from './run-level.ts'
-import type { RunCommit } from '../../storage/run-store.ts'
+import type { RunCommit, RunHead } from '../../storage/run-store.ts'
 import { heldFence, type HeldJob, type RunTables } from '../../storage/run-tables.ts'
 import { upkeepDuty } from '../../../../core/serverless/upkeep-duty.ts'
 
@@ -116,6 +124,12 @@ export class HeldTasks implements OwnTasks {
       : undefined
   }
 
+  async interrupt(run: RunHead): Promise<void> {
+    const { tables } = this.#level
+    const owner = tables?.ownerOf(run)
+    if (owner !== undefined) await tables?.release(owner, this.#redeliveryOf(run.path, run.record, againMs))
+  }
+
   running(): string[] {
     return [...this.#tasks.keys()]
   }
@@ -208,12 +222,14 @@ export class HeldTasks implements OwnTasks {
     stopWatching?.()
     if (stopWatching !== undefined) countSlow(-1)
     if (job.isReleased && !hasFailed) return
-    const wake = this.#jobs.redeliveryOf(
-      { path, record: { queue, priority } },
-      hasFailed && !job.signal.aborted,
-    )
+    const wake = this.#redeliveryOf(path, { queue, priority }, hasFailed && !job.signal.aborted ? againMs : 0)
     // The upkeep repeats a release that fails.
     await (job.isReleased ? tables.commit({ wake }) : tables.release(owner, wake)).catch(() => {})
+  }
+
+  /** A job whose first attempt counts as the second, for a run whose task had none. */
+  #redeliveryOf(path: string, { queue, priority }: Pick<Wake, 'queue' | 'priority'>, delayMs: number): Wake {
+    return { queue, path, priority, id: redeliveryPrefix + this.#jobs.newId(), delayMs }
   }
 
   #reserve(queue: string, worker: Worker, isCrowded = false): void {
@@ -283,7 +299,7 @@ export class HeldTasks implements OwnTasks {
       const run = this.#tasks.has(path) ? undefined : await tables.open(path)
       const owner = run && tables.ownerOf(run)
       if (run && owner !== undefined && !this.#tasks.has(path))
-        await tables.release(owner, this.#jobs.redeliveryOf(run, false))
+        await tables.release(owner, this.#redeliveryOf(run.path, run.record, 0))
     }
     await Promise.all((await tables.heldBy(own, signal)).map(release))
   }

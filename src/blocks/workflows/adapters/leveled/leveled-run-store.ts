@@ -141,11 +141,6 @@ export class LeveledRunStore implements RunStore {
     return Promise.all(unmoved.map((path) => level.move(path))).then(() => 'again')
   }
 
-  async interrupt(run: RunHead): Promise<void> {
-    const owner = this.level.tables?.ownerOf(run)
-    if (owner !== undefined) await this.#tables.release(owner, this.#jobs.redeliveryOf(run, true))
-  }
-
   transaction(): StoreChanges {
     return this.level.keys.transaction()
   }
@@ -235,21 +230,18 @@ export class LeveledRunStore implements RunStore {
   }
 
   /** It uses no other connection, since the user's transactions may hold them all. */
-  within(transaction: SqlTransaction, queue: string): SqlReads {
+  within(transaction: SqlTransaction): SqlReads {
     const { level } = this
     const read = async <T>(ask: (reads: SqlReads) => Promise<T>): Promise<T> => {
-      const found = level.hasKeys ? await ask(level.keys.within(transaction, queue)) : undefined
+      const found = level.hasKeys ? await ask(level.keys.within(transaction)) : undefined
       if (found) return found
-      const isRaised =
-        level.tables ?? (await this.#jobs.sqlOf?.(queue).sql.readKey(transaction, formatLevelKey))
+      const isRaised = level.tables ?? (await this.#jobs.readKey?.(transaction, formatLevelKey))
       if (isRaised === undefined) return found as T
       const tables =
         level.tables ??
         (await runFormatOf(this.#store))?.open({ store: this.#store, world: this.#world }, this.#jobs)
       const isOwn = tables !== level.tables
-      return await ask((tables as RunTables).within(transaction, queue)).finally(
-        () => isOwn && void tables?.close(),
-      )
+      return await ask((tables as RunTables).within(transaction)).finally(() => isOwn && void tables?.close())
     }
     return {
       record: (path) => read((reads) => reads.record(path)),

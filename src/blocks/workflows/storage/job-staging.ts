@@ -1,0 +1,45 @@
+import type { SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
+import { type CallOptions, limitsOf, type WriteOptions } from '../../../core/contracts/store.ts'
+import { JobIntake } from '../../queues/job-intake.ts'
+import { assertFits, dataTextIn } from '../../queues/job-record.ts'
+import type { QueueLink } from '../../queues/queue-link.ts'
+import { type JobData, jobOf, stagedText, workIn } from './job-data.ts'
+import { type Staged, type StagedJob, stagedJobOf, type StagedStart } from './run-jobs.ts'
+
+/** The jobs of one workflow's queue that commit with a user's SQL transaction. */
+export class JobStaging {
+  readonly #link: QueueLink
+
+  constructor(link: QueueLink) {
+    this.#link = link
+  }
+
+  /** Adds jobs with this data, using only the connection of the transaction. False: an id is taken. */
+  async add(
+    transaction: SqlTransaction,
+    staged: Staged,
+    jobs: readonly StagedJob[],
+    options: WriteOptions,
+  ): Promise<boolean> {
+    const link = this.#link
+    const data = stagedText(staged)
+    assertFits('data', Buffer.byteLength(data), limitsOf(link.store.capabilities))
+    const additions = jobs.map((job) => jobOf(link, job, data))
+    return (await JobIntake.of(link).addIn(transaction, additions, options)).every(Boolean)
+  }
+
+  /** Reads the job that starts this run, if it has committed and no worker has finished it. */
+  async findStart(path: string, options: CallOptions): Promise<StagedStart | undefined> {
+    return startIn((await this.#link.get(stagedJobOf(path), options))?.body)
+  }
+
+  /** The same, as the transaction sees it. */
+  async findStartIn(transaction: SqlTransaction, path: string): Promise<StagedStart | undefined> {
+    const { jobs, queue } = this.#link
+    return startIn(await jobs.sql.bodyOf(transaction, queue, stagedJobOf(path)))
+  }
+}
+
+function startIn(body: string | undefined): StagedStart | undefined {
+  return body ? (workIn(JSON.parse(dataTextIn(body)) as JobData) as StagedStart) : undefined
+}
