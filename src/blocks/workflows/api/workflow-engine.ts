@@ -23,6 +23,8 @@ import type { RunLevel } from '../adapters/leveled/run-level.ts'
 import { upkeepDuty } from '../../../core/serverless/upkeep-duty.ts'
 import { tellingOfWakes } from '../storage/told-wakes.ts'
 import { detached } from '../../../core/base/async-context.ts'
+import { readLock } from '../storage/run-locks.ts'
+import { StoreChanges } from '../storage/store-changes.ts'
 
 export interface WorkflowServiceOptions extends QueueServiceOptions {
   /** @internal Live streams belong to another block. */
@@ -61,9 +63,17 @@ export class WorkflowEngine {
     const runs = tellingOfWakes(world, leveled ?? new KeyRunStore(options, jobs))
     const ownTasks = leveled && !testJobs ? new HeldTasks(world, leveled.level, this.queues) : undefined
     this.level = leveled?.level
-    const isInMemory = store.capabilities.durability === 'memory'
-    const reporter = { store, world }
-    const driver = new RunDriver({ world, runs, jobs, ownTasks, reporter, isInMemory, awaited: new Map() })
+    const driver = new RunDriver({
+      world,
+      runs,
+      jobs,
+      ownTasks,
+      reporter: { store, world },
+      isInMemory: store.capabilities.durability === 'memory',
+      awaited: new Map(),
+      newStoreChanges: () => new StoreChanges(store),
+      heldLock: (key, call) => readLock(store, key, call),
+    })
     this.driver = driver
     this.#sweeps = [runs, runs.search].map((each) => ({
       sweep: (_, nowMs, signal) => each.sweep(nowMs, signal),

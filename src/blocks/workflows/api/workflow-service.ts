@@ -20,7 +20,6 @@ import { resolveToken, type TokenOutcome } from '../engine/tokens.ts'
 import { valueBytesMax } from '../model/values.ts'
 import type { WorkflowDefinition } from '../engine/workflow-run.ts'
 import type { KeyedJobs } from '../storage/keyed-jobs.ts'
-import { lockKeyOf } from '../storage/run-store.ts'
 import type {
   ContextWith,
   TypedWorkflow,
@@ -43,6 +42,7 @@ import {
   statusesOf,
 } from './workflow-search.ts'
 import type { WorkflowStatus } from '../model/workflow-status.ts'
+import { lockKeyOf } from '../storage/run-locks.ts'
 
 /** @internal How commit protocols, choreographies and operations reach the engine of a service. */
 export const engine: unique symbol = Symbol('engine')
@@ -173,7 +173,7 @@ export abstract class WorkflowService extends Service {
   ): Promise<{ readonly name: string; readonly id: string; readonly token: number } | undefined> {
     this.assertOpen()
     options = callOptions(options)
-    const held = await this[engine].parts.runs.heldLock(lockKeyOf(lock, 'lock'), options)
+    const held = await this[engine].parts.heldLock(lockKeyOf(lock, 'lock'), options)
     return held && { ...placeOf(held.holder), token: held.token }
   }
 

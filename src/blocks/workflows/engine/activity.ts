@@ -267,7 +267,7 @@ export class Activity {
     const { journal, scheduler, lifecycle, world, record, dialect } = this.#execution
     const [step, work] = [this.#step, this.#work]
     for (let conflicts = 0; conflicts < conflictsMax; conflicts++) {
-      const data = journal.parts.runs.transaction()
+      const data = journal.parts.newStoreChanges()
       const value = await this.#invoke((context) => this.#options.run(context, data))
       const result = work === step ? textWithin('its result', value, payloadBytesMax, dialect) : undefined
       const complete = (): (() => void) => lifecycle.complete(step, result, work)

@@ -24,7 +24,7 @@ export async function takeLock(journal: Journal, key: string, attempt: number): 
  * locks and ends, and none of which gives up sooner.
  */
 async function deadlockOf(
-  { parts: { runs }, path, record: own }: Journal,
+  { parts: { runs, heldLock }, path, record: own }: Journal,
   wanted: string,
 ): Promise<string | undefined> {
   const ownEndMs = endOf(
@@ -44,7 +44,7 @@ async function deadlockOf(
     }
     if (found.size > searchedMax) return undefined
     if (isLock) {
-      const lock = await runs.heldLock(place)
+      const lock = await heldLock(place)
       // Its holder may have taken it, but not have stored that yet.
       if (lock === undefined || lock.holder === way.at(-1)) return undefined
       expect.push({ is: 'still-held', lock })

@@ -39,11 +39,12 @@ import { SqlSteps } from '../sql/sql-steps.ts'
 import { patientRetries } from '../../../core/retries/retry-policy.ts'
 import { storedError } from '../../../core/retries/stored-error.ts'
 import { pointOfNoReturn } from './replay.ts'
-import { lockKeyOf, type RunChange, type UpdateReply } from '../storage/run-store.ts'
+import type { RunChange, UpdateReply } from '../storage/run-store.ts'
 import { isWorkflow, placeOf, type RunRecord, stepKeyOf } from '../model/run-record.ts'
 import { StateDrift } from './state-drift.ts'
 import { type IssuedToken, newToken, TokenWaits } from './tokens.ts'
 import type { ReceivedUpdate } from './updates.ts'
+import { lockKeyOf } from '../storage/run-locks.ts'
 
 type Limits = Omit<ActivityOptions, 'run'>
 type WaitOptions = Parameters<WorkflowContext['waitFor']>[1]

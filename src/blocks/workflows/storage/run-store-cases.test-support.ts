@@ -5,14 +5,9 @@ import { randomId } from '../../../core/block/names.ts'
 import { type App, sleep, withBed } from '../../../core/block/test-bed.test-support.ts'
 import type { RunEnd, RunRecord, StepRecord } from '../model/run-record.ts'
 import type { RunJob, RunJobs } from './run-jobs.ts'
-import {
-  type HeldLock,
-  lockKeyOf,
-  type RunChange,
-  type RunCondition,
-  type RunStore,
-  type StoredRun,
-} from './run-store.ts'
+import type { RunChange, RunCondition, RunStore, StoredRun } from './run-store.ts'
+import { type HeldLock, lockKeyOf, readLock } from './run-locks.ts'
+import { StoreChanges } from './store-changes.ts'
 
 type Open = (app: App) => {
   readonly runs: RunStore
@@ -451,7 +446,7 @@ const outside: Record<string, Case> = {
   async "the user's writes commit with the step, unless what they read has changed"(f) {
     const run = await f.start()
     const add = async (between?: () => Promise<unknown>) => {
-      const passenger = f.runs.transaction()
+      const passenger = new StoreChanges(f.app.store)
       passenger.put('count', ((await passenger.get<number>('count')) ?? 0) + 1)
       await between?.()
       run.changed.add((run.record.steps[0] = stepAt(0, { result: String(between !== undefined) })))
@@ -459,17 +454,17 @@ const outside: Record<string, Case> = {
     }
     const meddle = () => f.app.store.txn({ then: [{ op: 'put', key: 'count', value: bytesFromText('1') }] })
     expect([await add(), await add(meddle)]).toEqual([true, false])
-    expect([await f.runs.transaction().get('count'), (await f.read()).record.steps[0]?.result]).toEqual([
-      1,
-      'false',
-    ])
+    expect([
+      await new StoreChanges(f.app.store).get('count'),
+      (await f.read()).record.steps[0]?.result,
+    ]).toEqual([1, 'false'])
   },
   async 'a lock has one holder until that run ends, and the next has a greater token'(f) {
     const key = lockKeyOf('account')
     const [run] = [await f.start({ locks: [key] }), await f.start({ locks: [key] }, 'order/2')]
     const lock = async (at: string) => (await f.runs.lock(key, at, f.job.fence)) as HeldLock
     const first = await lock(path)
-    expect([await lock(path), await lock('order/2'), await f.runs.heldLock(key)]).toEqual([
+    expect([await lock(path), await lock('order/2'), await readLock(f.app.store, key)]).toEqual([
       first,
       first,
       first,
@@ -477,7 +472,7 @@ const outside: Record<string, Case> = {
     await f.end(await f.read('order/2'))
     expect([first.holder, await f.holds({ is: 'still-held', lock: first })]).toEqual([path, true])
     await f.end(run)
-    expect([await f.runs.heldLock(key), await lock(path)]).toEqual([undefined, undefined])
+    expect([await readLock(f.app.store, key), await lock(path)]).toEqual([undefined, undefined])
     await f.start({}, 'order/3')
     expect((await lock('order/3')).token).toBeGreaterThan(first.token)
     expect(await f.holds({ is: 'still-held', lock: first })).toBe(false)

@@ -2,7 +2,6 @@
 // `run-store-cases.test-support.ts` is its conformance suite.
 //
 //   workflow function -> engine -> RunStore -> keys of any Store (adapters/keys)
-import { keySegment } from '../../../core/block/names.ts'
 import type { SqlTransaction } from '../../../core/contracts/sql-transaction.ts'
 import type { CallOptions, Fence, WriteOptions } from '../../../core/contracts/store.ts'
 import type { CancelReason, RunEnd, RunRecord, StepRecord } from '../model/run-record.ts'
@@ -10,6 +9,7 @@ import type { StoredError } from '../../../core/retries/stored-error.ts'
 import type { RunJob, Wake } from './run-jobs.ts'
 import type { RunSearch } from './run-search.ts'
 import type { StoreChanges } from './store-changes.ts'
+import type { HeldLock } from './run-locks.ts'
 
 /** One version of a run. The record may lack older steps and a large input. Only the store that gave it out takes it back. */
 export interface RunHead {
@@ -100,11 +100,6 @@ export interface Recipient {
   readonly hasReceipt: boolean
 }
 
-export interface HeldLock extends Fence {
-  /** The path of its run. */
-  readonly holder: string
-}
-
 export type RunCondition =
   /** Nobody has written the run since this version. */
   | { readonly is: 'unchanged'; readonly run: RunHead }
@@ -180,10 +175,6 @@ export interface RunCommit {
   readonly passenger?: StoreChanges | undefined
 }
 
-/** The key of a lock's fence, which users compare in their own transactions. So every store keeps it there. */
-export const lockKeyOf = (name: string, field = 'name'): string =>
-  `/althing/transactions/locks/${keySegment(field, name)}`
-
 export interface RunStore {
   readonly search: RunSearch
 
@@ -216,8 +207,6 @@ export interface RunStore {
    * `again`: the run has moved within the store, and nothing was written. Make the commit anew.
    */
   advance(job: RunJob, commit: RunCommit): Promise<boolean | 'again'>
-  /** For `RunCommit.passenger`. */
-  transaction(): StoreChanges
 
   hasReceipt(id: string): Promise<boolean>
   reply(id: string): Promise<UpdateReply | undefined>
@@ -229,7 +218,6 @@ export interface RunStore {
 
   /** Takes the lock for this open run if it is free, and returns it as it is held afterwards. Throws `stale-token`. */
   lock(key: string, path: string, fence: Fence): Promise<HeldLock | undefined>
-  heldLock(key: string, options?: CallOptions): Promise<HeldLock | undefined>
   /** Lends a fence that breaks when this ended run is resumed, replaced or erased. If it has broken, `write` may not be called. */
   whileEnded(ended: RunHead, write: (fence: Fence) => Promise<void>): Promise<void>
 

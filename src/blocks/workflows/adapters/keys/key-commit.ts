@@ -4,7 +4,6 @@ import {
   isAbsent,
   isPresent,
   putJson,
-  readKeys,
   recordIn,
   writtenAt,
 } from '../../../../core/block/key-operations.ts'
@@ -25,14 +24,7 @@ import { hasEnded, type RunRecord } from '../../model/run-record.ts'
 import { type RareState, rareStatesOf } from '../../model/run-states.ts'
 import { isLarge } from '../../model/values.ts'
 import { outputWake, ownerMark, ownerNotice, parkedNotice } from '../../storage/owner-writes.ts'
-import type {
-  EndRun,
-  HeldLock,
-  RunChange,
-  RunCommit,
-  RunCondition,
-  SaveRun,
-} from '../../storage/run-store.ts'
+import type { EndRun, RunChange, RunCommit, RunCondition, SaveRun } from '../../storage/run-store.ts'
 import { keepSignals } from './kept-signals.ts'
 import {
   attachSignal,
@@ -64,15 +56,12 @@ import {
 import { entriesOf, entriesOfEnded, relist } from './run-lists.ts'
 import { reindex, unindex } from './state-index.ts'
 import { asListed, encodeRecord, type StoredRecord } from './stored-record.ts'
+import { lockReleases } from '../../storage/run-locks.ts'
 
 export interface KeyParts {
   readonly store: Store
   readonly world: World
   readonly jobs: KeyedJobs
-}
-
-export interface KeyedLock extends HeldLock {
-  readonly modRevision: number
 }
 
 type Change<Kind> = Extract<RunChange, { readonly do: Kind }>
@@ -175,8 +164,7 @@ export class KeyCommit {
     if (change.do !== 'end' && change.do !== 'continue') return undefined
     const { path, record } = change.run
     if (change.do === 'end') this.#hasKeptSignals = (await keepSignals(store, change)) || this.#hasKeptSignals
-    const locks = record.locks === undefined ? [] : await readKeys(store, record.locks, options)
-    this.#releases = locks.flatMap((kv) => (kv && recordIn(kv) === path ? [deleteKey(kv.key)] : []))
+    if (record.locks !== undefined) this.#releases = await lockReleases(store, change.run, options)
     if (change.do === 'end' || !isLarge(change.record.input)) return undefined
     return await this.#stageInput(path, change.record)
   }
@@ -378,6 +366,6 @@ function comparesOf(condition: RunCondition): Compare | Compare[] {
     case 'no-receipt':
       return isAbsent(keys.sent + condition.id)
     case 'still-held':
-      return writtenAt(condition.lock.key, (condition.lock as KeyedLock).modRevision)
+      return writtenAt(condition.lock.key, condition.lock.modRevision)
   }
 }

@@ -23,7 +23,6 @@ import { cancelReasonIn } from '../../migrations/record-codes.ts'
 import { type CancelReason, lostSteps, type RunRecord } from '../../model/run-record.ts'
 import type { RunJob, Wake } from '../../storage/run-jobs.ts'
 import type {
-  HeldLock,
   InboxReader,
   LateSignal,
   Recipient,
@@ -37,9 +36,8 @@ import type {
   StoredSignal,
   UpdateReply,
 } from '../../storage/run-store.ts'
-import { StoreChanges } from '../../storage/store-changes.ts'
 import { restoreSignals } from './kept-signals.ts'
-import { KeyCommit, type KeyedLock, type KeyParts } from './key-commit.ts'
+import { KeyCommit, type KeyParts } from './key-commit.ts'
 import { entryKey, inboxRange, type KeyedTaskStart, KeyInbox } from './key-inbox.ts'
 import { KeySearch } from './key-search.ts'
 import type { KeyedJobs, Write } from '../../storage/keyed-jobs.ts'
@@ -47,6 +45,7 @@ import { unlistExpired } from './list-repair.ts'
 import { endedHistories, headIn, isUnchanged, type KeyedHead, PagedRun, readResult } from './paged-run.ts'
 import { asListed, decodeRecord, encodeRecord } from './stored-record.ts'
 import { endedRuns, keys, lateCancelOf, lateSignalsOf, receipts, updateReplies } from './run-keys.ts'
+import { type HeldLock, lockIn } from '../../storage/run-locks.ts'
 
 /** Runs in the keys of any store, in the form that every release reads. */
 export class KeyRunStore implements RunStore {
@@ -177,10 +176,6 @@ export class KeyRunStore implements RunStore {
     return revision !== undefined
   }
 
-  transaction(): StoreChanges {
-    return new StoreChanges(this.#store)
-  }
-
   async hasReceipt(id: string): Promise<boolean> {
     return (await this.#readOne(keys.sent + id, () => true)) ?? false
   }
@@ -211,12 +206,7 @@ export class KeyRunStore implements RunStore {
     })
     const [reply] = replies
     if (reply?.op === 'range') return reply.kvs[0] && lockIn(reply.kvs[0])
-    return { key, token: revision, holder: path, modRevision: revision } as KeyedLock
-  }
-
-  async heldLock(key: string, options?: CallOptions): Promise<HeldLock | undefined> {
-    const [kv] = await readKeys(this.#store, [key], options)
-    return kv && lockIn(kv)
+    return { key, token: revision, holder: path, modRevision: revision }
   }
 
   async whileEnded(ended: RunHead, write: (fence: Fence) => Promise<void>): Promise<void> {
@@ -328,8 +318,4 @@ export async function readHead(
 export async function sweepRuns(store: Store, nowMs: number, signal: AbortSignal): Promise<void> {
   await endedRuns.sweep(store, nowMs, signal, (paths) => unlistExpired(store, paths, nowMs, signal))
   for (const expiry of [endedHistories, receipts, updateReplies]) await expiry.sweep(store, nowMs, signal)
-}
-
-export function lockIn(kv: KeyValue): KeyedLock {
-  return { key: kv.key, token: kv.createRevision, holder: recordIn(kv), modRevision: kv.modRevision }
 }

@@ -7,7 +7,7 @@ import type { SqlTransaction } from '../../../../core/contracts/sql-transaction.
 import type { CallOptions, Fence, Store, WriteOptions } from '../../../../core/contracts/store.ts'
 import { pause, untilAborted } from '../../../../core/contracts/waiting.ts'
 import type { World } from '../../../../core/contracts/world.ts'
-import { type CancelReason, hasEnded, type RunRecord, unknownRun } from '../../model/run-record.ts'
+import { hasEnded, type RunRecord, unknownRun } from '../../model/run-record.ts'
 import type { KeyedJobs } from '../../storage/keyed-jobs.ts'
 import { receipts, updateReplies } from '../keys/run-keys.ts'
 import { isKeyed, stampOf } from '../keys/take-out.ts'
@@ -16,9 +16,7 @@ import { LeveledSearch } from './leveled-search.ts'
 import type { RunJob } from '../../storage/run-jobs.ts'
 import { LevelRaised, RunLevel } from './run-level.ts'
 import type {
-  HeldLock,
   InboxReader,
-  LateSignal,
   Recipient,
   RunChange,
   RunCommit,
@@ -27,15 +25,14 @@ import type {
   RunStore,
   SqlReads,
   StoredRun,
-  StoredSignal,
   TaskStart,
   UpdateReply,
 } from '../../storage/run-store.ts'
 import { type RunTables, runFormatOf, type TableJobs } from '../../storage/run-tables.ts'
-import type { StoreChanges } from '../../storage/store-changes.ts'
+import type { HeldLock } from '../../storage/run-locks.ts'
 
 const movingPollMs = 250
-const isFound = (found: unknown): boolean => Boolean(found)
+const isFilled = (list: readonly unknown[]): boolean => list.length > 0
 
 export class LeveledRunStore implements RunStore {
   readonly level: RunLevel
@@ -54,25 +51,21 @@ export class LeveledRunStore implements RunStore {
     this.#jobs = jobs
   }
 
-  head(path: string, options?: CallOptions): Promise<RunHead | undefined> {
-    return this.#read((runs) => runs.head(path, options))
-  }
-
-  open(path: string): Promise<RunHead | undefined> {
-    return this.#read((runs) => runs.open(path))
-  }
+  readonly head: RunStore['head'] = (path, options) => this.#read((runs) => runs.head(path, options))
+  readonly open: RunStore['open'] = (path) => this.#read((runs) => runs.open(path))
+  readonly read: RunStore['read'] = (path, options) => this.#read((runs) => runs.read(path, options))
+  readonly signal: RunStore['signal'] = (path, id) => this.#read((runs) => runs.signal(path, id))
+  readonly cancellation: RunStore['cancellation'] = (path) => this.#read((runs) => runs.cancellation(path))
+  readonly hasReceipt: RunStore['hasReceipt'] = (id) => this.#read((runs) => runs.hasReceipt(id))
+  readonly reply: RunStore['reply'] = (id) => this.#read((runs) => runs.reply(id))
+  readonly lateSignals: RunStore['lateSignals'] = (run) =>
+    this.#read((runs) => runs.lateSignals(run), isFilled)
+  readonly wasCancelledLate: RunStore['wasCancelledLate'] = (run, options) =>
+    this.#read((runs) => runs.wasCancelledLate(run, options))
 
   beginTask(path: string, signalId: string | undefined): Promise<TaskStart> {
     const isInKeys = ({ head, hasInbox }: TaskStart): boolean => head !== undefined || hasInbox
     return this.#read((runs) => runs.beginTask(path, signalId), isInKeys)
-  }
-
-  signal(path: string, id: string): Promise<StoredSignal | undefined> {
-    return this.#read((runs) => runs.signal(path, id))
-  }
-
-  cancellation(path: string): Promise<CancelReason | undefined> {
-    return this.#read((runs) => runs.cancellation(path))
   }
 
   recipient(path: string, receiptId: string | undefined, options?: CallOptions): Promise<Recipient> {
@@ -94,10 +87,6 @@ export class LeveledRunStore implements RunStore {
     if (!isKeyed(head)) return await this.#tables.load(head, options)
     const run = await this.level.keys.load(head, options, earlier && isKeyed(earlier) ? earlier : undefined)
     return run ?? (await (await this.level.look())?.read(head.path, options))
-  }
-
-  read(path: string, options?: CallOptions): Promise<StoredRun | undefined> {
-    return this.#read((runs) => runs.read(path, options))
   }
 
   started(path: string, record: RunRecord): StoredRun {
@@ -141,29 +130,6 @@ export class LeveledRunStore implements RunStore {
     return Promise.all(unmoved.map((path) => level.move(path))).then(() => 'again')
   }
 
-  transaction(): StoreChanges {
-    return this.level.keys.transaction()
-  }
-
-  hasReceipt(id: string): Promise<boolean> {
-    return this.#read((runs) => runs.hasReceipt(id))
-  }
-
-  reply(id: string): Promise<UpdateReply | undefined> {
-    return this.#read((runs) => runs.reply(id))
-  }
-
-  lateSignals(run: RunHead): Promise<LateSignal[]> {
-    return this.#read(
-      (runs) => runs.lateSignals(run),
-      ({ length }) => length > 0,
-    )
-  }
-
-  wasCancelledLate(run: RunHead, options?: CallOptions): Promise<boolean> {
-    return this.#read((runs) => runs.wasCancelledLate(run, options))
-  }
-
   async restoreSignals(run: RunHead): Promise<void> {
     if (this.level.tables === undefined) await unlessRaised(this.level.keys.restoreSignals(run))
     // A move may have taken the signals away before they were read.
@@ -177,10 +143,6 @@ export class LeveledRunStore implements RunStore {
     if (lock !== 'raised') return lock
     await this.level.move(path)
     return await this.#tables.lock(key, path, fence)
-  }
-
-  heldLock(key: string, options?: CallOptions): Promise<HeldLock | undefined> {
-    return this.level.keys.heldLock(key, options)
   }
 
   whileEnded(ended: RunHead, write: (fence: Fence) => Promise<void>): Promise<void> {
@@ -260,9 +222,10 @@ export class LeveledRunStore implements RunStore {
     return this.level.tables as RunTables
   }
 
+  /** Reads the keys, and then the tables unless the keys had it. */
   async #read<T>(
     read: (runs: RunStore) => Promise<T>,
-    isInKeys: (found: T) => boolean = isFound,
+    isInKeys: (found: T) => boolean = Boolean,
   ): Promise<T> {
     const { level } = this
     if (level.hasKeys) {

@@ -9,7 +9,6 @@ import { hexOf, txnJson } from '../../../../engines/postgres/command-json.ts'
 import { jobKeyPattern } from '../../../../engines/postgres/key-bounds.ts'
 import { placeOf, type RunRecord, type StepRecord } from '../../model/run-record.ts'
 import { rareStatesOf } from '../../model/run-states.ts'
-import type { KeyedLock } from '../keys/key-commit.ts'
 import { keys } from '../keys/run-keys.ts'
 import { outputWake, ownerMark, ownerNotice, parkedNotice } from '../../storage/owner-writes.ts'
 import type { Wake } from '../../storage/run-jobs.ts'
@@ -205,9 +204,7 @@ export class TableCommit {
         this.#touch({ name: '', id: condition.id }, 0)
         return void this.#others.push({ noReceipt: condition.id })
       case 'still-held':
-        return void this.#compare.push(
-          writtenAt(condition.lock.key, (condition.lock as KeyedLock).modRevision),
-        )
+        return void this.#compare.push(writtenAt(condition.lock.key, condition.lock.modRevision))
     }
   }
 

@@ -8,15 +8,13 @@ import { throughOutage } from '../../../../core/block/outages.ts'
 import { refusal } from '../../../../core/contracts/errors.ts'
 import { fencesOf } from '../../../../core/contracts/fenced-txn.ts'
 import { joinTransaction, type SqlTransaction } from '../../../../core/contracts/sql-transaction.ts'
-import type { CallOptions, Fence, Operation, Store, WriteOptions } from '../../../../core/contracts/store.ts'
+import type { CallOptions, Fence, Store, WriteOptions } from '../../../../core/contracts/store.ts'
 import { untilAborted } from '../../../../core/contracts/waiting.ts'
 import type { PostgresAccess } from '../../../../engines/postgres/open-postgres-store.ts'
 import { type CancelReason, hasEnded, placeOf, type RunRecord, unknownRun } from '../../model/run-record.ts'
-import { lockIn } from '../keys/key-run-store.ts'
 import { transactionsPrefix } from '../keys/run-keys.ts'
 import type { RunJob, Wake } from '../../storage/run-jobs.ts'
 import type {
-  HeldLock,
   InboxReader,
   LateSignal,
   Recipient,
@@ -35,7 +33,6 @@ import {
   type RunTables,
   type TableJobs,
 } from '../../storage/run-tables.ts'
-import { StoreChanges } from '../../storage/store-changes.ts'
 import { type CommitReply, RunCalls, type SentCommit } from './run-calls.ts'
 import { RunWatches, type Watcher } from './run-watches.ts'
 import { runEvents, signalKinds } from './sql/tables.ts'
@@ -43,6 +40,7 @@ import { type CommitParts, storable, TableCommit } from './table-commit.ts'
 import { type SignalRows, TableInbox, type TableTaskStart } from './table-inbox.ts'
 import { adopt, type RunRow, runIn, TableRun, type Version, versionOf } from './table-run.ts'
 import { TableSearch } from './table-search.ts'
+import { type HeldLock, lockReleases, readLock } from '../../storage/run-locks.ts'
 
 /** Runs in tables of their own, changed by functions in the server. Start reading at `sql/tables.ts`. */
 export class TableRunStore implements RunTables {
@@ -139,10 +137,11 @@ export class TableRunStore implements RunTables {
 
   async commit(given: RunCommit, { fence, signal, timeoutMs }: WriteOptions = {}): Promise<boolean> {
     const call = { signal, timeoutMs }
-    const releases = lockedRun(given) && (await this.#lockReleases(given, call))
+    const locked = lockedRun(given)
+    const releases = locked ? await lockReleases(this.#store, locked, call) : []
     const guards = fence === undefined ? [] : fencesOf(fence).map(fenceCompare)
     const send = (commit: TableCommit): Promise<boolean> =>
-      this.#settled(commit.withKeys(guards, releases || []), () => this.#send(commit.sent(), call))
+      this.#settled(commit.withKeys(guards, releases), () => this.#send(commit.sent(), call))
     // These keys are rare, and deleting one takes the store's lock.
     const endFences = endFencesIn(given)
     const isWritten =
@@ -161,8 +160,10 @@ export class TableRunStore implements RunTables {
   async advance(job: RunJob | HeldJob, given: RunCommit): Promise<boolean> {
     const { world, jobs } = this.#parts
     const { path, record } = ((given.changes ?? [])[0] as SaveRun).run
-    const releases =
-      lockedRun(given) && (await throughOutage(world, job.signal, () => this.#lockReleases(given)))
+    const locked = lockedRun(given)
+    const releases = locked
+      ? await throughOutage(world, job.signal, () => lockReleases(this.#store, locked))
+      : []
     const isHeld = holderOf(job.fence) !== undefined
     const commit = new TableCommit(this.#parts, isHeld ? { ...given, fence: job.fence } : given)
     const nudge =
@@ -170,7 +171,7 @@ export class TableRunStore implements RunTables {
         ? { queue: record.queue, path, id: jobs.newId(), priority: record.priority }
         : undefined
     let tries = 0
-    const isWritten = await this.#settled(commit.withKeys([], releases || []), () => {
+    const isWritten = await this.#settled(commit.withKeys([], releases), () => {
       const sent = commit.sent({ nudge })
       const send = (): Promise<boolean> => this.#send(sent)
       return throughOutage(world, job.signal, async () => {
@@ -223,10 +224,6 @@ export class TableRunStore implements RunTables {
     return await this.#send({ ...sent, isImport: true })
   }
 
-  transaction(): StoreChanges {
-    return new StoreChanges(this.#store)
-  }
-
   async hasReceipt(id: string): Promise<boolean> {
     return (await this.#calls.read({ read: 'receipt', other: id })) !== null
   }
@@ -253,20 +250,15 @@ export class TableRunStore implements RunTables {
 
   async lock(key: string, path: string, fence: Fence): Promise<HeldLock | undefined> {
     // Waiting for a lock that another run holds needs no write.
-    const held = await this.heldLock(key)
+    const held = await readLock(this.#store, key)
     const commit = new TableCommit(this.#parts, { expect: [{ is: 'open', path }], fence })
     if (
       held === undefined &&
       (await this.#send(commit.withKeys([isAbsent(key)], [putJson(key, path)]).sent()))
     )
-      return await this.heldLock(key)
+      return await readLock(this.#store, key)
     if (!(await this.commit({ fence }))) throw staleToken(fence)
-    return held ?? (await this.heldLock(key))
-  }
-
-  async heldLock(key: string, options?: CallOptions): Promise<HeldLock | undefined> {
-    const [kv] = await readKeys(this.#store, [key], options)
-    return kv && lockIn(kv)
+    return held ?? (await readLock(this.#store, key))
   }
 
   /** Only a key can be a fence, so the run has one for this time. */
@@ -363,12 +355,6 @@ export class TableRunStore implements RunTables {
     } finally {
       commit.settle(isWritten)
     }
-  }
-
-  async #lockReleases(commit: RunCommit, options?: CallOptions): Promise<Operation[]> {
-    const { path, record } = lockedRun(commit) as StoredRun
-    const locks = await readKeys(this.#store, record.locks ?? [], options)
-    return locks.flatMap((kv) => (kv && recordIn(kv) === path ? [deleteKey(kv.key)] : []))
   }
 
   #await<State, End>(
