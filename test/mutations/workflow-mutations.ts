@@ -157,7 +157,7 @@ export const workflowMutations: readonly Mutation[] = [
   {
     name: 'staged-start-repeats',
     file: 'blocks/workflows/engine/staged-start.ts',
-    find: "{ is: 'no-receipt', id }",
+    find: ', onlyOnce(id, untilMs)',
     replace: '',
     source: 'one commit starts one workflow',
     test: 'blocks/workflows/signals-and-starts.test.ts',

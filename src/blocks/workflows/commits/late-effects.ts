@@ -1,7 +1,7 @@
 // Effects that become known only after their run has ended. They join its unresolved ones, and expire with it.
 import { hasEnded, type RunRecord, stepNonceOf } from '../model/run-record.ts'
 import { alarmingOf, warnOfUnresolved } from '../model/unresolved.ts'
-import type { EndedFields, RunHead } from '../storage/run-store.ts'
+import { type EndedFields, ifUnchanged, type RunHead } from '../storage/run-store.ts'
 import type { RunParts } from './run-parts.ts'
 
 /** False: the run is open, or `fieldsOf` has nothing to add. */
@@ -14,8 +14,7 @@ export async function amendEnded(
     const run = await runs.read(path)
     const fields = run && hasEnded(run.record) ? fieldsOf(run.record) : undefined
     if (run === undefined || fields === undefined) return false
-    if (await runs.commit({ expect: [{ is: 'unchanged', run }], changes: [{ do: 'amend', run, fields }] }))
-      return true
+    if (await runs.commit(ifUnchanged(run, { do: 'amend', run, fields }))) return true
   }
 }
 

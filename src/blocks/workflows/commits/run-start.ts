@@ -10,13 +10,14 @@ import { inputText } from '../model/json-text.ts'
 import type { StartOptions } from './start-options.ts'
 import { digestOf } from '../../../core/block/digest.ts'
 import type { Wake } from '../storage/run-jobs.ts'
-import type { RunChange, RunCommit, RunCondition } from '../storage/run-store.ts'
+import { onlyOnce, type RunCommit } from '../storage/run-store.ts'
 import type { RunParts } from './run-parts.ts'
 import { isWorkflow, queuedJob, type RunRecord } from '../model/run-record.ts'
 import { commitKeepMs, usualKeepMs } from '../model/retention.ts'
 import { checkedTags } from '../model/run-tags.ts'
 import { storedInput } from '../model/stored-input.ts'
 import { payloadBytesMax } from '../model/values.ts'
+import { joined } from './ending.ts'
 
 export interface WorkflowForm {
   readonly kind: RunRecord['kind']
@@ -153,16 +154,15 @@ const receiptMs = 86_400_000
 
 /** Stores the record with its first jobs, unless its id is known. */
 export function startOf({ world, jobs }: RunParts, path: string, record: RunRecord): RunCommit {
-  const expect: RunCondition[] = [
-    { is: 'not-open', path },
-    { is: 'not-ended', path },
-  ]
-  const changes: RunChange[] = [{ do: 'start', path, record }]
-  // An actor may deliver its start again. A receipt keeps that from bringing back a run that has been erased.
-  if (record.startedBy !== undefined && record.owner !== undefined) {
-    const id = digestOf([path, record.owner.start])
-    expect.push({ is: 'no-receipt', id })
-    changes.push({ do: 'receipt', id, untilMs: world.clock.wallMs() + receiptMs })
+  const start: RunCommit = {
+    expect: [
+      { is: 'not-open', path },
+      { is: 'not-ended', path },
+    ],
+    changes: [{ do: 'start', path, record }],
+    wake: firstWake({ jobs, world }, path, record),
   }
-  return { expect, changes, wake: firstWake({ jobs, world }, path, record) }
+  if (record.startedBy === undefined || record.owner === undefined) return start
+  // An actor may deliver its start again. A receipt keeps that from bringing back a run that has been erased.
+  return joined(start, onlyOnce(digestOf([path, record.owner.start]), world.clock.wallMs() + receiptMs))
 }

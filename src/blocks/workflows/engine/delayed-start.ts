@@ -1,7 +1,7 @@
 // A delayed run is stored at once, with a timer. When that fires, the run gets the jobs that other runs get at their start.
 // So its `timeout` counts from its due time, and only then does it wait for a turn of its key.
 import type { RunJob } from '../storage/run-jobs.ts'
-import type { RunHead } from '../storage/run-store.ts'
+import { ifUnchanged, type RunHead } from '../storage/run-store.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { lostSteps, queuedJob, runNumberOf, type RunRecord } from '../model/run-record.ts'
 import { firstWake, timerFor } from '../commits/run-start.ts'
@@ -28,8 +28,7 @@ export async function releaseIfDue(
       }
     : timerFor(world, dueMs)
   return await runs.commit({
-    expect: [{ is: 'unchanged', run }],
-    changes: [{ do: 'save', run, fields }],
+    ...ifUnchanged(run, { do: 'save', run, fields }),
     wake: { ...firstWake({ jobs, world }, path, { ...record, ...fields }), isNewWork: false },
   })
 }

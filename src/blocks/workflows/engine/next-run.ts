@@ -1,5 +1,11 @@
 // A `signalWithStart` that a run has accepted but not read acts as if it had come just after that run's end.
-import type { InboxEntry, RunCommit, RunHead, RunStore } from '../storage/run-store.ts'
+import {
+  contentOf,
+  type InboxEntry,
+  type RunCommit,
+  type RunHead,
+  type RunStore,
+} from '../storage/run-store.ts'
 import { joined } from '../commits/ending.ts'
 import { RunInbox } from '../commits/run-inbox.ts'
 import type { RunParts } from '../commits/run-parts.ts'
@@ -12,14 +18,14 @@ export async function startWithSignal(
   runs: RunStore,
   { path, record }: RunHead,
   ended: RunHead | undefined,
-  [id, { signal, value, isInput, checkedBy }]: InboxEntry,
+  [id, entry]: InboxEntry,
 ): Promise<RunCommit> {
   const start: RunCommit =
     ended !== undefined
       ? await startAfter(runs, ended, record)
       : { expect: [{ is: 'not-open', path }], changes: [{ do: 'start', path, record, replacesEnded: true }] }
   return joined(start, {
-    changes: [{ do: 'send', path, id, signal: { signal, value, isInput, checkedBy, hasStarted: true } }],
+    changes: [{ do: 'send', path, id, signal: { ...contentOf(entry), hasStarted: true } }],
   })
 }
 

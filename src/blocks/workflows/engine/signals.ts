@@ -3,7 +3,14 @@ import { AlthingError, refusal } from '../../../core/contracts/errors.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import { needsResume, noteLateSignal } from '../repair/late-requests.ts'
 import { jobOfSignal } from '../storage/run-jobs.ts'
-import type { Recipient, RunCommit, RunCondition, RunHead } from '../storage/run-store.ts'
+import {
+  type LateSignal,
+  onlyOnce,
+  type Recipient,
+  type RunCommit,
+  type RunCondition,
+  type RunHead,
+} from '../storage/run-store.ts'
 import { joined } from '../commits/ending.ts'
 import { firstWake } from '../commits/run-start.ts'
 import { startWithSignal } from './next-run.ts'
@@ -12,17 +19,14 @@ import { updatePrefix } from '../commits/run-inbox.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { awaitsRepair, hasEnded, placeOf, type RunRecord, unknownRun } from '../model/run-record.ts'
 import { dayMs, takeStagedStart } from './staged-start.ts'
+import type { SenderMarks } from '../../../core/schemas/received-data.ts'
 
-export interface Signal {
+export interface Signal extends SenderMarks {
   /** The queue in which the workflow starts. */
   readonly queue: string
   readonly name: string
   /** JSON text. */
   readonly value: string
-  /** No schema has changed the value. */
-  readonly isInput?: true | undefined
-  /** Identifies the schema that has accepted it. */
-  readonly checkedBy?: number | undefined
   readonly key?: string | undefined
   /** Stored with the signal if the workflow is not running. */
   readonly start?: RunRecord
@@ -57,7 +61,7 @@ export async function sendSignal(
   options?: CallOptions,
 ): Promise<SignalOutcome | 'started'> {
   const { runs, jobs } = parts
-  const { name, key, start, value, isInput, checkedBy } = signal
+  const { name, key, start } = signal
   const sentId = signal.sentId ?? (key === undefined ? undefined : sentIdOf(path, name, key))
   for (let isFirst = true; ; isFirst = false) {
     const recipient = await runs.recipient(path, sentId, options)
@@ -76,7 +80,7 @@ export async function sendSignal(
       !name.startsWith(updatePrefix)
     ) {
       const isNoted = awaitsRepair(head.record) && head.record.atMs === (signal.startMs ?? head.record.atMs)
-      const late = isNoted && { id: sentId ?? jobs.newId(), signal: name, value, isInput, checkedBy }
+      const late = isNoted && { id: sentId ?? jobs.newId(), ...entryOf(signal) }
       if (late && !(await noteLateSignal(runs, head, late, options))) continue
     }
     if (record === undefined || signal.isRefused) return 'ended'
@@ -89,10 +93,7 @@ export async function sendSignal(
         : await toNewRun(parts, path, recipient, signal, options)
     const fromMs = Math.max(parts.world.clock.wallMs(), signal.keptFromMs ?? 0)
     const untilMs = fromMs + Math.max(record.keepMs, signal.isStaged ? dayMs : 0)
-    const receipt: RunCommit =
-      sentId === undefined
-        ? {}
-        : { expect: [{ is: 'no-receipt', id: sentId }], changes: [{ do: 'receipt', id: sentId, untilMs }] }
+    const receipt = sentId === undefined ? {} : onlyOnce(sentId, untilMs)
     if (await runs.commit(joined(commit, receipt), options)) return record === start ? 'started' : 'accepted'
   }
 }
@@ -104,21 +105,16 @@ async function toOpenRun(
   signal: Signal,
   options?: CallOptions,
 ): Promise<RunCommit> {
-  const [{ path, record }, { name, value, isInput, checkedBy, start, untilMs }] = [run, signal]
+  const { path, record } = run
+  const { start, untilMs } = signal
   const wake = { queue: record.queue, path, id: jobs.newId(), priority: record.priority }
   await assertRoom(path, inbox, signal, options)
   const id = `signal-${wake.id}`
+  const entry = { ...entryOf(signal), untilMs, start: start && withoutTurn(start) }
   return {
     // Its steps may go on meanwhile: a busy workflow must not starve its senders.
     expect: [{ is: 'still-open', run }],
-    changes: [
-      {
-        do: 'send',
-        path,
-        id,
-        signal: { signal: name, value, isInput, checkedBy, untilMs, start: start && withoutTurn(start) },
-      },
-    ],
+    changes: [{ do: 'send', path, id, signal: entry }],
     wake: { ...wake, id: jobOfSignal(id) },
   }
 }
@@ -142,16 +138,12 @@ async function toNewRun(
   const expect: RunCondition[] = [ended ? { is: 'unchanged', run: ended } : { is: 'not-ended', path }]
   const wake = firstWake({ jobs, world }, path, record)
   await assertRoom(path, inbox, signal, options)
-  const first = {
-    signal: signal.name,
-    value: signal.value,
-    isInput: signal.isInput,
-    checkedBy: signal.checkedBy,
-  }
-  return joined(await startWithSignal(runs, { path, record }, ended, [`signal-${wake.id}`, first]), {
-    expect,
-    wake,
-  })
+  const start = await startWithSignal(runs, { path, record }, ended, [`signal-${wake.id}`, entryOf(signal)])
+  return joined(start, { expect, wake })
+}
+
+function entryOf({ name, value, isInput, checkedBy }: Signal): Omit<LateSignal, 'id'> {
+  return { signal: name, value, isInput, checkedBy }
 }
 
 function rollingBack(path: string): AlthingError {

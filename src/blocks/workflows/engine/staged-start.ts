@@ -7,6 +7,7 @@ import { stagedJobOf, type StagedStart } from '../storage/run-jobs.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { startOf } from '../commits/run-start.ts'
 import { joined } from '../commits/ending.ts'
+import { onlyOnce } from '../storage/run-store.ts'
 
 export const dayMs = 86_400_000
 
@@ -20,11 +21,7 @@ export async function storeStagedStart(
 ): Promise<void> {
   const id = receiptOf(path, record.nonce)
   const untilMs = parts.world.clock.wallMs() + record.keepMs + dayMs
-  const commit = joined(startOf(parts, path, record), {
-    expect: [{ is: 'no-receipt', id }],
-    changes: [{ do: 'receipt', id, untilMs }],
-  })
-  await parts.runs.commit(commit, options)
+  await parts.runs.commit(joined(startOf(parts, path, record), onlyOnce(id, untilMs)), options)
 }
 
 /** For a workflow that was not found. True: look again, even if there was no job, since a worker may just have finished it. */

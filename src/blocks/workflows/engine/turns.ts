@@ -1,7 +1,7 @@
 // With `perKey.exclude`, a run gives up its turn in the commit that lets it rest, and queues again before it goes on
 // (docs/decisions/0188-tokens-turns-and-schemas.md).
 import { priorityMax } from '../../../core/messages/message.ts'
-import type { RunHead } from '../storage/run-store.ts'
+import { ifUnchanged, type RunHead } from '../storage/run-store.ts'
 import { parkedReason } from '../model/lifecycle.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { lostSteps, queuedJob, type RunRecord, type StepRecord } from '../model/run-record.ts'
@@ -55,8 +55,7 @@ export async function queueAgain({ runs, jobs, world }: RunParts, head: RunHead)
   // It goes ahead of the runs that have not begun.
   const priority = Math.min(priorityMax, (record.priority ?? 0) + 1)
   const isQueued = await runs.commit({
-    expect: [{ is: 'unchanged', run }],
-    changes: [{ do: 'save', run, fields }],
+    ...ifUnchanged(run, { do: 'save', run, fields }),
     wake: { queue: record.queue, path, id: turnCheckPrefix + jobs.newId(), priority, turn: fields.turn },
   })
   if (isQueued && record.timer !== undefined) jobs.remove(record.queue, record.timer).catch(() => {})

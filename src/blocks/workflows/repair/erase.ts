@@ -6,7 +6,7 @@ import { withinTime } from '../../../core/block/within-time.ts'
 import { hasEnded, placeOf, runNumberOf, type RunRecord, stepKeyOf } from '../model/run-record.ts'
 import { erasePeriod, keptPeriods, readPeriod } from '../commits/periods.ts'
 import { updateIdIn } from '../model/values.ts'
-import type { RunStore } from '../storage/run-store.ts'
+import { ifUnchanged, type RunStore } from '../storage/run-store.ts'
 import type { SqlSteps } from '../sql/sql-steps.ts'
 
 interface Erasure {
@@ -44,8 +44,7 @@ export async function erase(
     await eraseBelongings(erasure, record, options)
     if (mayHaveStrays || runNumberOf(record) > 1)
       await erasePeriods(erasure, path, runNumberOf(record), options)
-    if (await runs.commit({ expect: [{ is: 'unchanged', run }], changes: [{ do: 'erase', run }] }, options))
-      return true
+    if (await runs.commit(ifUnchanged(run, { do: 'erase', run }), options)) return true
   }
 }
 

@@ -3,7 +3,7 @@ import { isStoreFull } from '../../../core/contracts/store-reserve.ts'
 import type { CallOptions } from '../../../core/contracts/store.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { awaitsRepair, isFailure, placeOf, type ResumeChoices } from '../model/run-record.ts'
-import type { LateSignal, RunChange, RunHead, RunStore } from '../storage/run-store.ts'
+import { contentOf, ifUnchanged, type LateSignal, type RunHead, type RunStore } from '../storage/run-store.ts'
 import type { FoundRun, RunSearch } from '../storage/run-search.ts'
 
 /** False: the run has changed. A full store notes nothing, and the sender still gets its refusal. */
@@ -13,9 +13,9 @@ export function noteLateSignal(
   signal: LateSignal,
   options?: CallOptions,
 ): Promise<boolean> {
-  return commitAt(runs, run, [{ do: 'note-signal', run, signal }], options).catch(
-    (error: unknown) => isStoreFull(error) || Promise.reject(error),
-  )
+  return runs
+    .commit(ifUnchanged(run, { do: 'note-signal', run, signal }), options)
+    .catch((error: unknown) => isStoreFull(error) || Promise.reject(error))
 }
 
 /** Their senders may have acted on the refusal, as by a refund. So the operator decides about each name. */
@@ -38,21 +38,10 @@ export async function repeatRefusedSignals(
   choices: ResumeChoices | undefined,
 ): Promise<void> {
   const untilMs = world.clock.wallMs() + run.record.keepMs
-  for (const { id, signal, value, isInput, checkedBy, isRepeated } of await refusedSignals(
-    runs,
-    run,
-    choices,
-  ))
-    if (isRepeated === true)
-      await commitAt(runs, run, [
-        { do: 'send', path: run.path, id: `signal-${id}`, signal: { signal, value, isInput, checkedBy } },
-        { do: 'receipt', id, untilMs },
-      ])
-}
-
-/** False: the run has changed. */
-export function noteCancellation(runs: RunStore, run: RunHead, options?: CallOptions): Promise<boolean> {
-  return commitAt(runs, run, [{ do: 'note-cancel', run }], options)
+  for (const { id, isRepeated, ...late } of await refusedSignals(runs, run, choices)) {
+    const send = { do: 'send', path: run.path, id: `signal-${id}`, signal: contentOf(late) } as const
+    if (isRepeated === true) await runs.commit(ifUnchanged(run, send, { do: 'receipt', id, untilMs }))
+  }
 }
 
 /** Before its failure, or afterwards. */
@@ -91,13 +80,4 @@ export function countsOfFailed(runs: readonly FoundRun[]): Map<string, FailedRun
     counts.set(name, sum)
   }
   return counts
-}
-
-function commitAt(
-  runs: RunStore,
-  run: RunHead,
-  changes: RunChange[],
-  options?: CallOptions,
-): Promise<boolean> {
-  return runs.commit({ expect: [{ is: 'unchanged', run }], changes }, options)
 }

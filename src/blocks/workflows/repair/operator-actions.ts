@@ -19,8 +19,8 @@ import {
 } from '../model/run-record.ts'
 import { alarmingOf, warnOfUnresolved } from '../model/unresolved.ts'
 import { countWorkflow } from '../commits/workflow-trace.ts'
-import type { RunChange, RunCommit, RunHead } from '../storage/run-store.ts'
-import { noteCancellation, wasCancelled } from './late-requests.ts'
+import { ifUnchanged, type RunChange, type RunHead } from '../storage/run-store.ts'
+import { wasCancelled } from './late-requests.ts'
 
 /** Whether the action changed anything. `undefined`: there is no such workflow. */
 type Outcome = Promise<boolean | undefined>
@@ -72,7 +72,8 @@ export async function cancel(
   if (run === undefined) return undefined
   const { record } = run
   if (!awaitsRepair(record) || (await wasCancelled(parts.runs, run, options))) return false
-  if (!(await noteCancellation(parts.runs, run, options))) return await cancel(parts, path, isForced, options)
+  const isNoted = await parts.runs.commit(ifUnchanged(run, { do: 'note-cancel', run }), options)
+  if (!isNoted) return await cancel(parts, path, isForced, options)
   // True promises a rollback.
   return record.state !== 'terminated'
 }
@@ -142,10 +143,7 @@ export async function terminate(
     const unread = inbox.unread.filter(
       ([id, { signal = '' }]) => id !== '' || !record.takenSignals?.includes(signal),
     )
-    const own: RunCommit = {
-      expect: [{ is: 'unchanged', run }],
-      changes: [{ do: 'end', run, end, inbox: 'clear', unread }],
-    }
+    const own = ifUnchanged(run, { do: 'end', run, end, inbox: 'clear', unread })
     if (!(await runs.commit(joined(own, tellsParent ? toParent(parts, record, end) : {}), options))) continue
     countWorkflow(path, { ...record, ...end })
     warnOfUnresolved(world, path, alarmingOf(record, 'terminated'))
@@ -205,5 +203,5 @@ function commitAndWake(
   options: CallOptions | undefined,
 ): Promise<boolean> {
   const wake = { queue: run.record.queue, path: run.path, id: jobs.newId(), priority: run.record.priority }
-  return runs.commit({ expect: [{ is: 'unchanged', run }], changes: [change], wake }, options)
+  return runs.commit({ ...ifUnchanged(run, change), wake }, options)
 }

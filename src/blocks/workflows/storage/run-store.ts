@@ -10,6 +10,7 @@ import type { RunJob, Wake } from './run-jobs.ts'
 import type { RunSearch } from './run-search.ts'
 import type { StoreChanges } from './store-changes.ts'
 import type { HeldLock } from './run-locks.ts'
+import type { SenderMarks } from '../../../core/schemas/received-data.ts'
 
 /** One version of a run. The record may lack older steps and a large input. Only the store that gave it out takes it back. */
 export interface RunHead {
@@ -29,14 +30,11 @@ export interface StoredRun extends RunHead {
 }
 
 /** An entry of a run's inbox: a signal, an update, or the end of a child. */
-export interface StoredSignal {
+export interface StoredSignal extends SenderMarks {
   /** Its name. Absent for the end of a child. */
   readonly signal?: string
   /** JSON text. */
   readonly value?: string
-  /** No schema has changed the value, so the worker applies its own. */
-  readonly isInput?: true | undefined
-  readonly checkedBy?: number | undefined
   /** The child did not complete. */
   readonly error?: string
   readonly cause?: StoredError | undefined
@@ -48,16 +46,19 @@ export interface StoredSignal {
   readonly untilMs?: number | undefined
 }
 
+/** The part of an entry that its sender gave, for a copy in another place. */
+export function contentOf({ signal, value, isInput, checkedBy }: StoredSignal): StoredSignal {
+  return { signal, value, isInput, checkedBy }
+}
+
 export type InboxEntry = readonly [id: string, signal: StoredSignal]
 
 /** A signal that came after its run had failed. */
-export interface LateSignal {
+export interface LateSignal extends SenderMarks {
   /** The digest of its key, if it has one. */
   readonly id: string
   readonly signal: string
   readonly value: string
-  readonly isInput?: true | undefined
-  readonly checkedBy?: number | undefined
 }
 
 export interface UpdateReply {
@@ -173,6 +174,16 @@ export interface RunCommit {
   readonly wake?: Wake | undefined
   /** The user's own reads and writes of the store. */
   readonly passenger?: StoreChanges | undefined
+}
+
+/** Commits these changes unless the run was written since this version. */
+export function ifUnchanged(run: RunHead, ...changes: RunChange[]): RunCommit {
+  return { expect: [{ is: 'unchanged', run }], changes }
+}
+
+/** A receipt that refuses a second commit with this id, until this wall time. */
+export function onlyOnce(id: string, untilMs: number): RunCommit {
+  return { expect: [{ is: 'no-receipt', id }], changes: [{ do: 'receipt', id, untilMs }] }
 }
 
 export interface RunStore {

@@ -4,7 +4,7 @@ import { isPresent, putJson, recordIn } from '../../../../core/block/key-operati
 import { byCreation, readWholeRange } from '../../../../core/block/range-pages.ts'
 import { isStoreFull } from '../../../../core/contracts/store-reserve.ts'
 import type { Compare, Store } from '../../../../core/contracts/store.ts'
-import type { EndRun, RunHead, StoredSignal } from '../../storage/run-store.ts'
+import { contentOf, type EndRun, type RunHead, type StoredSignal } from '../../storage/run-store.ts'
 import { putSignal } from './key-inbox.ts'
 import { keptSignalsOf, keys } from './run-keys.ts'
 
@@ -13,9 +13,9 @@ export async function keepSignals(store: Store, { run, unread = [] }: EndRun): P
   const compare = [isPresent(keys.open + run.path)]
   let hasKept = false
   try {
-    for (const [id, { signal, value, isInput, checkedBy }] of unread) {
-      const key = keptSignalsOf(run.record).key + (id || `signal-${digestOf(signal).slice(0, 32)}`)
-      await store.txn({ compare, then: [putJson(key, { signal, value, isInput, checkedBy })] })
+    for (const [id, entry] of unread) {
+      const key = keptSignalsOf(run.record).key + (id || `signal-${digestOf(entry.signal).slice(0, 32)}`)
+      await store.txn({ compare, then: [putJson(key, contentOf(entry))] })
       hasKept = true
     }
   } catch (error) {
