@@ -36,7 +36,7 @@ export async function replayWorkflow<Input>(
     const definition = {
       body: (workflow: WorkflowContext, stored: unknown) =>
         body(workflow, (input ? input.value : stored) as Input),
-      parkAfter: 1,
+      options: { parkAfter: 1 },
       isChecked: true,
     }
     const journal = new Journal(parts, unstoredRun(pathOf(history.name, history.id), record))

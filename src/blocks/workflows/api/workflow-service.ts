@@ -124,7 +124,7 @@ export abstract class WorkflowService extends Service {
     const formerly = formerNames(options.formerly)
     if (formerly.includes(name))
       throw invalidArgument('formerly', name, "another name than the workflow's own")
-    const { keepMs } = workflowDefaults(options)
+    const { keepFor: keepMs } = workflowDefaults(options)
     const schema = options.schema === undefined ? undefined : checkedSchema('schema', options.schema)
     const signals = options.signals === undefined ? undefined : checkedSchemas('signals', options.signals)
     const handleOf = (each: string): Workflow<Input, Result> => {

@@ -41,6 +41,7 @@ import {
   type StepRecord,
 } from '../model/run-record.ts'
 import { countOverruns } from './overruns.ts'
+import { usualParkAfter } from './workflow-options.ts'
 
 export interface ActivityOptions extends AttemptLimits {
   /** Gets `data` if the activity is atomic. */
@@ -158,14 +159,12 @@ export class Activity {
   /** A worker that closes gives its job back, so only a crash counts as an attempt of that job too. */
   #assertNotCrashing(): void {
     const { record, definition, journal } = this.#execution
+    const { parkAfter } = definition.options
     const interruptions = (this.#work.unended ?? 1) - 1
     if (isCommit(record)) {
-      if (interruptions >= Math.max(commitInterruptionsMax, definition.parkAfter))
+      if (interruptions >= Math.max(commitInterruptionsMax, parkAfter ?? usualParkAfter))
         throw reject(crashReason('this step', interruptions))
-    } else if (
-      Math.min(interruptions, journal.job.attempt - 1) >=
-      Math.max(maxCrashes, definition.retriesParked === true ? 0 : definition.parkAfter)
-    )
+    } else if (Math.min(interruptions, journal.job.attempt - 1) >= Math.max(maxCrashes, parkAfter ?? 0))
       throw limitError(reject(crashReason('this step', interruptions)))
   }
 
@@ -221,7 +220,8 @@ export class Activity {
     const noHold = 'retryAfter ignores hold in a workflow step; only that step waits'
     if (wish.hold !== undefined) warnOnce('ALTHING_UNKNOWN_OPTION', 'step hold', noHold)
     const isLate = isSpent || ageMs >= (waitMs ?? Infinity)
-    const { parkAfter, retriesParked } = definition
+    const { parkAfter = usualParkAfter } = definition.options
+    const retriesParked = definition.options.parkAfter === undefined
     const isOpenEnded = this.#options.isOpenEnded === true && !isLate
     const isLongWait = waitMs !== undefined && work.isOverdue === true
     const pace =
@@ -362,7 +362,7 @@ export class Activity {
     // The signal runs the step's code, which must stay out of the function's turn.
     this.stop = () => void scheduler.untilAtRest().then(lose)
     const { abortsOnCancel, definition } = this.#execution
-    const mayFinish = abortsOnCancel && definition.abortOnCancel === undefined && isRepeatable
+    const mayFinish = abortsOnCancel && definition.options.abortOnCancel === undefined && isRepeatable
     if (mayFinish && this.#step.undo !== undefined) attempt.spareFor(finishWithinMs)
     if (abortsOnCancel) attempt.after('cancel', cancelWatchAfterMs, () => this.#watchForCancel())
     const leftMs = deadlineMs - world.clock.wallMs()

@@ -144,7 +144,7 @@ export class Children {
       parent: {
         path: execution.journal.path,
         mail: child.mail,
-        key: shareKeyOf(parent, execution.definition.takesTurns),
+        key: shareKeyOf(parent, execution.definition.options.perKey),
       },
       lineage: lineageOf(parent, step),
     }

@@ -67,7 +67,7 @@ export class Execution {
     this.lifecycle = journal.lifecycle
     this.definition = definition
     this.dialect = this.record.quirks?.valueDialect
-    this.abortsOnCancel = definition.abortOnCancel ?? isWorkflow(this.record)
+    this.abortsOnCancel = definition.options.abortOnCancel ?? isWorkflow(this.record)
     this.turns = new FunctionTurns(this.world, journal.path)
     this.pass = new FunctionPass(this)
     this.replay = new Replay(journal, definition.isChecked, () => {

@@ -128,7 +128,7 @@ export class FunctionPass {
 
   /** The limit for a step that must not be retried without end. */
   get attempts(): number {
-    return this.#execution.definition.defaults?.attempts ?? patientRetries.attempts
+    return this.#execution.definition.options.attempts ?? patientRetries.attempts
   }
 
   /** The W3C `traceparent` that the spans of all passes share. It is stored with the next commit. */

@@ -127,7 +127,7 @@ export class RunContext implements WorkflowContext {
     assertKnownOptions(options, ['id', 'key', 'tags', 'timeout', 'compensate', 'formerly'])
     name = this.#execution.replay.recordedName(name, options.formerly)
     const { calls, children, definition } = this.#execution
-    const { id, key, tags, timeout = definition.defaults?.childTimeoutMs } = options
+    const { id, key, tags, timeout = definition.options.childTimeout } = options
     return calls.make(name, {
       kind: 'child',
       undo: this.#undoOf(options, { timeoutMs: Infinity, stopMs: stopTimeouts.maxMs }),
@@ -411,10 +411,10 @@ export class RunContext implements WorkflowContext {
     timeout,
     heartbeatTimeout,
   }: Omit<WorkflowStepOptions, 'compensate'>): Limits {
-    const { defaults = {} } = this.#execution.definition
+    const defaults = this.#execution.definition.options
     const heartbeatMs =
       heartbeatTimeout === undefined ? undefined : durationArgument('heartbeatTimeout', heartbeatTimeout, 1)
-    const limit = timeout ?? (heartbeatMs === undefined ? defaults.stepTimeoutMs : undefined)
+    const limit = timeout ?? (heartbeatMs === undefined ? defaults.stepTimeout : undefined)
     return {
       timeoutMs: limit === undefined ? Infinity : durationArgument('timeout', limit),
       heartbeatMs,

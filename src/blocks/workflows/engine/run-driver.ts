@@ -23,7 +23,7 @@ import { deliverStagedSignal } from './staged-signal.ts'
 import { storeStagedStart } from './staged-start.ts'
 import { RefusalLog } from '../../../core/retries/refusal-wait.ts'
 import { traceSuspension, traceWorkflow } from '../commits/workflow-trace.ts'
-import { SharedOptions, statedIn, usualParkAfter } from './shared-options.ts'
+import { SharedOptions, statedIn } from './shared-options.ts'
 import type { WorkflowOptions } from './workflow-options.ts'
 import { firstIdOf, KeyShares, shareKeyOf } from './key-shares.ts'
 import {
@@ -69,6 +69,14 @@ interface Fresh {
   timeout?: Timer
 }
 
+/** What this process keeps for each queue that it works on. */
+interface Worker {
+  readonly definition: WorkflowDefinition
+  readonly shared: SharedOptions
+  readonly shares: KeyShares
+  readonly lent: LentSlots
+}
+
 type Code = Pick<WorkflowDefinition, 'body' | 'isChecked'>
 type DefinitionOptions = WorkflowOptions &
   Pick<WorkflowDefinition, 'schema'> & { readonly signals?: NamedSchemas }
@@ -82,12 +90,9 @@ const resumedFrom = 50
 export class RunDriver {
   readonly parts: RunParts
   /** By queue. */
-  readonly #definitions = new Map<string, WorkflowDefinition>()
-  readonly #slots = new Map<string, LentSlots>()
-  readonly #options = new Map<string, SharedOptions>()
+  readonly #workers = new Map<string, Worker>()
   /** By path. */
   readonly #fresh = new Map<string, Fresh>()
-  readonly #shares = new WeakMap<WorkflowDefinition, KeyShares>()
   readonly #cache = new RunCache()
   readonly #left: LeftRuns
 
@@ -106,20 +111,19 @@ export class RunDriver {
     const queue = queueOf(name, step)
     const ownPaths = family.map((each) => `${keySegment('name', each)}/`)
     if (typeof code.body !== 'function') throw invalidArgument('body', code.body, 'an async function')
-    if (!replaces(options) && this.#definitions.has(queue)) throw alreadyDefined(name)
+    if (!replaces(options) && this.#workers.has(queue)) throw alreadyDefined(name)
     const stated = statedIn(options)
     const definition = definitionOf(this.parts.world, code, options)
-    const shared = this.#options.get(queue) ?? new SharedOptions(this.parts, name)
+    const shared = this.#workers.get(queue)?.shared ?? new SharedOptions(this.parts, name)
     const { exclude: _, ...limits } = perKey ?? {}
     const shares = new KeyShares(this.parts, concurrency)
     const lent: LentSlots = new LentSlots(
       () => shares,
       () => {
         shares.lent = lent.count
-        if (this.#slots.get(queue) === lent) this.#lend(queue, lent.count)
+        if (this.#workers.get(queue)?.lent === lent) this.#lend(queue, lent.count)
       },
     )
-    this.#shares.set(definition, shares)
     const handle = async (job: RunJob): Promise<void> => {
       // The workflow `a/b` shares its queue with the step `b` of the choreography `a`.
       if (!ownPaths.some((own) => job.data.startsWith(own)))
@@ -144,21 +148,21 @@ export class RunDriver {
     shared.define(definition, stated)
     this.#work(queue, concurrency, task, shared)
     parts.jobs.takeTurns?.(parts, queue, perKey && { concurrency, perKey: limits })
-    this.#definitions.set(queue, definition)
+    const worker = { definition, shared, shares, lent }
+    this.#workers.set(queue, worker)
     if (code.isChecked) dryStart()?.defined(name, dryReplayOf(parts.world, definition))
-    this.#slots.set(queue, lent)
     this.#lend(queue, 0)
-    return () => this.#stop(queue, definition, lent)
+    return () => this.#stop(queue, worker)
   }
 
-  async #stop(queue: string, definition: WorkflowDefinition, lent: LentSlots): Promise<void> {
+  async #stop(queue: string, worker: Worker): Promise<void> {
     const { parts } = this
-    if (this.#definitions.get(queue) !== definition) return
-    this.#options.get(queue)?.close()
-    for (const byQueue of [this.#definitions, this.#slots, this.#options]) byQueue.delete(queue)
+    if (this.#workers.get(queue) !== worker) return
+    worker.shared.close()
+    this.#workers.delete(queue)
     parts.jobs.takeTurns?.(parts, queue, undefined)
     const stopped = Promise.all([parts.jobs.stop?.(queue), parts.ownTasks?.drain(queue)])
-    lent.drain()
+    worker.lent.drain()
     await stopped
   }
 
@@ -169,7 +173,6 @@ export class RunDriver {
 
   #work(queue: string, concurrency: number, task: Handler<RunJob>, shared: SharedOptions): void {
     const { parts } = this
-    this.#options.set(queue, shared)
     parts.jobs.work(
       queue,
       concurrency,
@@ -185,7 +188,7 @@ export class RunDriver {
   /** False: its id is known. */
   async start(path: string, record: RunRecord): Promise<boolean> {
     const { runs, ownTasks } = this.parts
-    const definition = this.#definitions.get(record.queue)
+    const definition = this.#workers.get(record.queue)?.definition
     const commit = startOf(this.parts, path, record)
     const mayBeFresh = record.dueMs === undefined && !isLarge(record.input) && !this.#fresh.has(path)
     if (definition === undefined || !mayBeFresh) return await runs.commit(commit)
@@ -196,7 +199,7 @@ export class RunDriver {
       const stored = own?.then((isNew) => isNew ?? runs.commit(commit)) ?? runs.commit(commit)
       return await this.#asFresh(path, record, commit, stored)
     }
-    if (holder === undefined || definition.takesTurns) return await runs.commit(commit)
+    if (holder === undefined || definition.options.perKey) return await runs.commit(commit)
     // Without `perKey`, this worker would only remove the run's turn.
     const begun = { ...record, job: undefined }
     const held = startOf(this.parts, path, begun)
@@ -224,9 +227,9 @@ export class RunDriver {
 
   /** Whether this process's worker for the queue is behind. A fast one has free slots all the same, until its next claim. */
   isBusy(queue: string): boolean {
-    const definition = this.#definitions.get(queue)
-    if (definition === undefined) return false
-    return this.#shares.get(definition)?.isFull === true || this.parts.jobs.hasBacklog?.(queue) === true
+    const worker = this.#workers.get(queue)
+    if (worker === undefined) return false
+    return worker.shares.isFull || this.parts.jobs.hasBacklog?.(queue) === true
   }
 
   /** Of a workflow that this process has just started. Resolves with its end, or with `undefined` if the store must be asked. */
@@ -249,7 +252,7 @@ export class RunDriver {
 
   drain(): Promise<void> {
     const drained = this.parts.jobs.drain(this.parts.ownTasks?.drain())
-    for (const slots of this.#slots.values()) slots.drain()
+    for (const { lent } of this.#workers.values()) lent.drain()
     return drained
   }
 
@@ -262,7 +265,7 @@ export class RunDriver {
   }
 
   async close(): Promise<void> {
-    for (const shared of this.#options.values()) shared.close()
+    for (const { shared } of this.#workers.values()) shared.close()
     await this.parts.jobs.close()
     for (const { timeout } of this.#fresh.values()) timeout?.cancel()
     this.#cache.clear()
@@ -312,7 +315,7 @@ export class RunDriver {
       if (job.id.startsWith(turnCheckPrefix) || (await queueAgain(this.parts, head))) return
       return await this.#resume(job, queue, definition, shares)
     }
-    const key = (interrupted ?? cancel) === undefined && shareKeyOf(stored, definition.takesTurns)
+    const key = (interrupted ?? cancel) === undefined && shareKeyOf(stored, definition.options.perKey)
     if (key && (await shares.yields(job, queue, key, stored.priority))) return
     if (interrupted === undefined && worker && (await jobs.offers?.offerTo(worker, queue, job))) return
     const run = this.#cache.take(path)
@@ -331,8 +334,8 @@ export class RunDriver {
   }
 
   /** A run that is cancelled or has timed out needs no turn to end. */
-  #needsTurn(record: RunRecord, { takesTurns }: WorkflowDefinition, isCancelled: boolean): boolean {
-    return takesTurns === true && !isCancelled && this.parts.world.clock.wallMs() < deadlineOf(record)
+  #needsTurn(record: RunRecord, { options }: WorkflowDefinition, isCancelled: boolean): boolean {
+    return options.perKey === true && !isCancelled && this.parts.world.clock.wallMs() < deadlineOf(record)
   }
 
   async #awaitsTurn(
@@ -381,11 +384,11 @@ function alreadyDefined(name: string): Error {
   )
 }
 
-/** {@link SharedOptions} adds the rest. */
+/** {@link SharedOptions} sets its `options`. */
 function definitionOf(world: World, code: Code, options: DefinitionOptions): WorkflowDefinition {
   return {
     ...code,
-    parkAfter: usualParkAfter,
+    options: {},
     schema: options.schema,
     signals: options.signals && new Map(Object.entries(options.signals)),
     outputName: outputNameOf(options.output),

@@ -1,5 +1,4 @@
 // The workers of one workflow state their options in their records. What one of them sets holds for all.
-import type { BackoffRange } from '../../../core/base/backoff.ts'
 import {
   conflictAfterMs,
   conflictFinding,
@@ -13,16 +12,11 @@ import { invalidArgument } from '../../../core/contracts/errors.ts'
 import { wholeNumber } from '../../../core/contracts/whole-number.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import type { UncountedState } from './turns.ts'
-import { workflowDefaults, type WorkflowOptions } from './workflow-options.ts'
+import { workflowDefaults, type WorkflowDefaults, type WorkflowOptions } from './workflow-options.ts'
 import type { WorkflowDefinition } from './workflow-run.ts'
 
-/** Durations are in milliseconds. The queue of turns merges the limits of `perKey`. */
-export interface StatedOptions {
-  readonly attempts?: number | undefined
-  readonly backoff?: BackoffRange | undefined
-  readonly stepTimeout?: number | undefined
-  readonly childTimeout?: number | undefined
-  readonly keepFor?: number | undefined
+/** The queue of turns merges the limits of `perKey`. */
+export interface StatedOptions extends WorkflowDefaults {
   readonly parkAfter?: number | undefined
   readonly abortOnCancel?: boolean | undefined
   readonly reportParked?: boolean | undefined
@@ -48,28 +42,12 @@ export function statedIn(options: WorkflowOptions): StatedOptions {
     if (value !== undefined && typeof value !== 'boolean')
       throw invalidArgument(field, value, 'true or false')
   if (parkAfter !== undefined) wholeNumber('parkAfter', parkAfter, 1, Number.MAX_SAFE_INTEGER)
-  const { attempts, backoff, stepTimeoutMs, childTimeoutMs, keepMs } = workflowDefaults(options)
   return {
-    ...{ attempts, backoff, stepTimeout: stepTimeoutMs, childTimeout: childTimeoutMs, keepFor: keepMs },
+    ...workflowDefaults(options),
     ...{ parkAfter, abortOnCancel, reportParked },
     perKey: perKey && true,
     'perKey.exclude': perKey?.exclude?.toSorted(),
   }
-}
-
-type OpenDefinition = { -readonly [Field in keyof WorkflowDefinition]: WorkflowDefinition[Field] }
-
-export const usualParkAfter = 25
-
-function applyOptions(definition: OpenDefinition, options: StatedOptions): void {
-  const { attempts, backoff, stepTimeout: stepTimeoutMs, childTimeout: childTimeoutMs, parkAfter } = options
-  definition.defaults = { attempts, backoff, stepTimeoutMs, childTimeoutMs, keepMs: options.keepFor }
-  definition.parkAfter = parkAfter ?? usualParkAfter
-  definition.retriesParked = parkAfter === undefined
-  definition.abortOnCancel = options.abortOnCancel
-  definition.reportParked = options.reportParked
-  definition.takesTurns = options.perKey === true
-  definition.uncounted = options['perKey.exclude']
 }
 
 /** Keeps this process's definition of one queue in line with the other workers. */
@@ -116,7 +94,7 @@ export class SharedOptions {
     if (this.#definition === undefined) return
     const own = { program: 'this process', options: this.#own }
     const { options, conflicts } = mergeStated([...this.#others, own], safer)
-    applyOptions(this.#definition, options)
+    this.#definition.options = options
     this.#report(conflicts)
   }
 

@@ -75,6 +75,8 @@ export interface WorkflowOptions {
   readonly formerly?: string | readonly string[]
 }
 
+export const usualParkAfter = 25
+
 export const workflowOptionNames = [
   'perKey',
   'output',
@@ -90,12 +92,13 @@ export const workflowOptionNames = [
   'replace',
 ]
 
+/** Durations are in milliseconds. */
 export interface WorkflowDefaults {
   readonly attempts?: number | undefined
   readonly backoff?: BackoffRange | undefined
-  readonly stepTimeoutMs?: number | undefined
-  readonly childTimeoutMs?: number | undefined
-  readonly keepMs?: number | undefined
+  readonly stepTimeout?: number | undefined
+  readonly childTimeout?: number | undefined
+  readonly keepFor?: number | undefined
 }
 
 /** Throws `invalid-argument`. */
@@ -115,8 +118,8 @@ export function workflowDefaults(options: WorkflowOptions): WorkflowDefaults {
   return {
     attempts: attempts === undefined ? undefined : wholeNumber('attempts', attempts, 1, 1e6),
     backoff: backoff === undefined ? undefined : backoffRange(backoff, patientRetries.backoff),
-    stepTimeoutMs: msOf('stepTimeout', 1),
-    childTimeoutMs: msOf('childTimeout', 1),
-    keepMs: msOf('keepFor', 1_000),
+    stepTimeout: msOf('stepTimeout', 1),
+    childTimeout: msOf('childTimeout', 1),
+    keepFor: msOf('keepFor', 1_000),
   }
 }

@@ -15,7 +15,7 @@ import { RunContext } from './run-context.ts'
 import { payloadBytesMax, updateIdIn, valueIn } from '../model/values.ts'
 import { storedError } from '../../../core/retries/stored-error.ts'
 import type { RefusalLog } from '../../../core/retries/refusal-wait.ts'
-import type { WorkflowDefaults } from './workflow-options.ts'
+import { usualParkAfter } from './workflow-options.ts'
 import { type RunHead, unstoredRun } from '../storage/run-store.ts'
 import type { StandardSchema } from '../../../core/schemas/standard-schema.ts'
 import { isWorkflow, type RunRecord } from '../model/run-record.ts'
@@ -23,22 +23,15 @@ import { rawInput, type StoredInput, storedInput } from '../model/stored-input.t
 import type { Patch } from './replay.ts'
 import type { StateChange } from './state-drift.ts'
 import { isStepFailure } from './unawaited-failures.ts'
-import { restingTurn, type UncountedState } from './turns.ts'
+import { restingTurn } from './turns.ts'
+import type { StatedOptions } from './shared-options.ts'
 
 export interface WorkflowDefinition {
   /** Returns the name of a run's live stream. */
   readonly outputName?: ((path: string) => string | undefined) | undefined
-  readonly takesTurns?: boolean
-  /** `perKey.exclude`. */
-  readonly uncounted?: readonly UncountedState[] | undefined
-  readonly reportParked?: boolean | undefined
+  /** As the running workers have stated them. Replaced when one of them joins or leaves. */
+  options: StatedOptions
   body(workflow: RunContext, input: unknown): unknown
-  /** Failures of a compensation, or of a step past the point of no return, before an operator is asked. */
-  readonly parkAfter: number
-  /** The definition sets no `parkAfter`. */
-  readonly retriesParked?: boolean
-  readonly abortOnCancel?: boolean | undefined
-  readonly defaults?: WorkflowDefaults
   readonly refusals?: RefusalLog
   /** The fields of the state whose change by a replay this process has logged. */
   readonly changedFields?: Set<string>
@@ -73,8 +66,8 @@ export class WorkflowRun {
   constructor(journal: Journal, definition: WorkflowDefinition) {
     const { lifecycle } = journal
     this.journal = journal
-    journal.reportsParked = definition.reportParked === true
-    lifecycle.replay(definition.defaults?.keepMs)
+    journal.reportsParked = definition.options.reportParked === true
+    lifecycle.replay(definition.options.keepFor)
     this.#execution = new Execution(journal, definition, (record) => this.#courseOf(record))
     this.#context = new RunContext(this.#execution)
   }
@@ -128,7 +121,7 @@ export class WorkflowRun {
         )
       const isSticky = this.#onlyWaits && this.length >= stickyFrom && execution.world.isServerless !== true
       const worker = isSticky ? journal.parts.jobs.offers?.name() : undefined
-      const turn = restingTurn(record, this.definition.uncounted)
+      const turn = restingTurn(record, this.definition.options['perKey.exclude'])
       await journal.rest(Math.min(this.#dueMs(), execution.deadlineMs), execution.handedTo, worker, turn)
     } finally {
       endTask()
@@ -139,8 +132,8 @@ export class WorkflowRun {
   /** Code outside the steps stores no start, so only the deliveries of the job show that it kills its process. */
   #parkIfCrashing(): boolean {
     const crashes = this.journal.job.attempt - 1
-    if (!this.definition.isChecked || crashes <= Math.max(maxTaskCrashes, this.definition.parkAfter))
-      return false
+    const { parkAfter = usualParkAfter } = this.definition.options
+    if (!this.definition.isChecked || crashes <= Math.max(maxTaskCrashes, parkAfter)) return false
     const reason = crashReason('this workflow', crashes)
     this.journal.lifecycle.park(reason)
     this.#execution.log('error', 'a workflow is parked; fix the cause, then retry or cancel it', reason)
