@@ -11,6 +11,7 @@ import type {
   JobToAdd,
 } from '../../core/contracts/job-store.ts'
 import type { World } from '../../core/contracts/world.ts'
+import { entriesOf } from './command-entries.ts'
 
 /**
  * A worker, as the request batcher sees it. Just before each batch is sent, the worker can ask for new jobs
@@ -206,10 +207,7 @@ function charsOf({ body = '', note = '', event = '' }: JobToAdd | JobChange): nu
 
 function charsOfStep({ commands, txn }: JobStep): number {
   let chars = 0
-  for (const command of commands) {
-    if (command.type === 'add') for (const job of command.jobs) chars += charsOf(job)
-    if (command.type === 'change') for (const change of command.changes) chars += charsOf(change)
-  }
+  for (const command of commands) for (const entry of entriesOf(command)) chars += charsOf(entry)
   for (const operation of txn?.then ?? []) if (operation.op === 'put') chars += operation.value.length
   return chars
 }

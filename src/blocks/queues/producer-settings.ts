@@ -145,8 +145,8 @@ export class ProducerSettings {
     if (!Object.keys(stated).some((name) => /concurrency|rate/.test(name))) return
     // The first job must not reach an idle worker before its limits do.
     const { status, statements } = await readStatements(link, {})
-    const change = limitsChange(link, status, mergedSettings(statements).stated)
-    if (change !== undefined) await link.run({ commands: [change] })
+    const change = limitsChange(status, mergedSettings(statements).stated)
+    if (change !== undefined) await link.configure(change)
   }
 
   async #validLease(): Promise<KeptLease> {

@@ -1,17 +1,10 @@
 import { detached } from '../../core/base/async-context.ts'
 import { reportFailure } from '../../core/contracts/background-failure.ts'
 import { refusal } from '../../core/contracts/errors.ts'
-import type { JobStep, QueueChange, QueueStatus, StoredJob } from '../../core/contracts/job-store.ts'
+import type { StoredJob } from '../../core/contracts/job-store.ts'
 import type { CallOptions, WriteOptions } from '../../core/contracts/store.ts'
 import { pause } from '../../core/contracts/waiting.ts'
-import type { World } from '../../core/contracts/world.ts'
-
-interface HeldQueue {
-  readonly world: World
-  readonly queue: string
-  status(call?: CallOptions): Promise<QueueStatus>
-  run(step: JobStep, options?: WriteOptions): Promise<unknown>
-}
+import type { QueueLink } from './queue-link.ts'
 
 interface Hold {
   readonly entry: string
@@ -34,12 +27,12 @@ export const maxHeldKeys = 1_000
  * The engine enforces a hold on the whole queue. A hold on a key is enforced by workers, which postpone its jobs.
  */
 export class QueueHolds {
-  readonly #link: HeldQueue
+  readonly #link: QueueLink
   #ends = new Map<string, number>()
   #readAtMs = -Infinity
   #reading: { readonly sinceMs: number; readonly done: Promise<unknown> } | undefined
 
-  constructor(link: HeldQueue) {
+  constructor(link: QueueLink) {
     this.#link = link
   }
 
@@ -96,7 +89,7 @@ export class QueueHolds {
         `${maxHeldKeys} keys of the queue are on hold; hold the whole queue instead, because no more keys can be paused individually`,
       )
     const meta = { ...removalOf(holds.filter(isObsolete)), [`hold/${untilMs}/${key}`]: '1' }
-    await this.#configure({ meta, ...(key === '' && { holdMs: Math.max(1, untilMs - nowMs) }) }, options)
+    await this.#link.configure({ meta, ...(key === '' && { holdMs: Math.max(1, untilMs - nowMs) }) }, options)
     await this.#confirm(key, untilMs, options)
     return untilMs
   }
@@ -106,7 +99,7 @@ export class QueueHolds {
     const { holds } = await this.#read(options)
     const meta = removalOf(holds.filter((hold) => hold.key === key))
     // A hold of 0 would also reset the queue's rate limit.
-    await this.#configure({ meta, ...(key === '' && { holdMs: 1 }) }, options)
+    await this.#link.configure({ meta, ...(key === '' && { holdMs: 1 }) }, options)
     await pause(this.#link.world, freshMs, undefined, true)
     return endOf(holds, key)
   }
@@ -128,7 +121,7 @@ export class QueueHolds {
     if (key !== '') return await pause(this.#link.world, freshMs, undefined, true)
     const untilMs = endOf(holds, key)
     if (untilMs <= Math.max(writtenMs, nowMs)) return
-    await this.#configure({ holdMs: untilMs - nowMs }, options)
+    await this.#link.configure({ holdMs: untilMs - nowMs }, options)
     await this.#confirm(key, untilMs, options)
   }
 
@@ -152,10 +145,6 @@ export class QueueHolds {
       this.#ends = new Map(holds.map(({ key, untilMs }) => [key, untilMs]))
     }
     return { nowMs, holds }
-  }
-
-  async #configure(change: QueueChange, options: WriteOptions): Promise<void> {
-    await this.#link.run({ commands: [{ queue: this.#link.queue, type: 'configure', ...change }] }, options)
   }
 
   get #nowMs(): number {

@@ -7,6 +7,7 @@ import type {
   JobQuery,
   JobStep,
   JobStepReply,
+  QueueChange,
   QueueStatus,
   StoredJob,
 } from '../../core/contracts/job-store.ts'
@@ -24,6 +25,7 @@ import { JobBatcher, type StepOutcome } from './job-batcher.ts'
 import { moveDispatchedQueue } from './migrations/dispatched-queue.ts'
 import { QueueHolds } from './queue-holds.ts'
 import { QueueKeys } from './queue-keys.ts'
+import { endingWith } from '../../core/base/ending-with.ts'
 
 /** An update of one job, with the other writes that must commit atomically with it. */
 export interface JobUpdate {
@@ -87,11 +89,7 @@ export async function withLinks<T>(
   use: (links: QueueLinks) => Promise<T>,
 ): Promise<T> {
   const links = new QueueLinks(store, world)
-  try {
-    return await use(links)
-  } finally {
-    await links.close()
-  }
+  return await endingWith(use(links), () => links.close())
 }
 
 /** A process's low-level access to one queue. Job ids must already be escaped for use in store keys. */
@@ -146,6 +144,11 @@ export class QueueLink {
     const [reply] = (await this.jobs.run([step], call)) as [JobStepReply]
     if (reply.refused === 'error') throw reply.error
     return reply
+  }
+
+  /** Changes the queue's own settings. Without a change, it only creates the queue. */
+  async configure(change: QueueChange, options?: WriteOptions): Promise<void> {
+    await this.run({ commands: [{ queue: this.queue, type: 'configure', ...change }] }, options)
   }
 
   /** Combines job updates into one group of commands that commit atomically. */

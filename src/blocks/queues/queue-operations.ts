@@ -136,6 +136,19 @@ const linked = operationsOn(({ store, world }) => ({
     }),
 }))
 
+const pausing = (paused: boolean, summary: string) =>
+  change({
+    summary,
+    input: { name },
+    answer: z.object({ paused: z.boolean() }),
+    run: async (queues, { name }, call) => {
+      await queues.assertKnown(name, call)
+      await queues.setPaused(name, paused, call)
+      return { paused }
+    },
+    show: (_, { name }) => textLines([`${name} is ${paused ? 'paused' : 'resumed'}`]),
+  })
+
 export const operations = {
   list: read({
     summary: 'show each queue: its jobs by state, its rates, and the age of its oldest job',
@@ -252,28 +265,8 @@ export const operations = {
     show: ({ cancelled }, { id }) =>
       textLines([cancelled ? `${id} is cancelled` : `${id} has ended already`]),
   }),
-  pause: change({
-    summary: 'pause a queue; running jobs continue',
-    input: { name },
-    answer: z.object({ paused: z.boolean() }),
-    run: async (queues, { name }, call) => {
-      await queues.assertKnown(name, call)
-      await queues.setPaused(name, true, call)
-      return { paused: true }
-    },
-    show: (_, { name }) => textLines([`${name} is paused`]),
-  }),
-  resume: change({
-    summary: 'resume a paused queue',
-    input: { name },
-    answer: z.object({ paused: z.boolean() }),
-    run: async (queues, { name }, call) => {
-      await queues.assertKnown(name, call)
-      await queues.setPaused(name, false, call)
-      return { paused: false }
-    },
-    show: (_, { name }) => textLines([`${name} is resumed`]),
-  }),
+  pause: pausing(true, 'pause a queue; running jobs continue'),
+  resume: pausing(false, 'resume a paused queue'),
   replay: change({
     summary: 'retry jobs from the dead-letter queue, with their attempts reset',
     input: {

@@ -40,6 +40,7 @@ import { callNames, callOptions, writeNames } from '../../core/contracts/known-o
 import { type Listing, listing, pagedListing } from '../../core/contracts/listing.ts'
 import { didYouMean } from '../../core/contracts/no-such-name.ts'
 import { dependenciesFirst, replayedHeader } from './job-replay.ts'
+import { inRounds } from '../../core/base/in-rounds.ts'
 
 export type { QueueSummary }
 
@@ -80,7 +81,6 @@ type Change = (link: QueueLink, job: StoredJob, misses: number) => JobUpdate | u
 const selectionNames = ['id', 'key', 'contains', 'limit', 'dryRun', ...writeNames]
 export const replayNames = [...selectionNames, 'perSecond', 'data']
 const filterNames = ['state', 'key', 'contains', 'limit', 'cursor', ...callNames]
-const togetherMax = 8
 const missesMax = 3
 
 /** Inspects and manages all queues, for operators and custom dashboards. */
@@ -167,10 +167,7 @@ export class QueueOverview {
   /** Pauses or resumes a queue for all workers. */
   async setPaused(queue: string, isPaused: boolean, options?: CallOptions): Promise<void> {
     options = callOptions(options, writeNames)
-    await this.#using((links) => {
-      const link = links.to(queue)
-      return link.run({ commands: [{ queue: link.queue, type: 'configure', isPaused }] }, options)
-    })
+    await this.#using((links) => links.to(queue).configure({ isPaused }, options))
   }
 
   /** Retries jobs from the dead-letter queue with their attempts reset, and returns their ids. */
@@ -405,11 +402,7 @@ export async function readEachQueue<T>(
   call: CallOptions,
   read: (link: QueueLink) => Promise<T>,
 ): Promise<T[]> {
-  const names = await queueNames(links, call)
-  const found: T[] = []
-  for (let at = 0; at < names.length; at += togetherMax)
-    found.push(...(await Promise.all(names.slice(at, at + togetherMax).map((name) => read(links.to(name))))))
-  return found
+  return await inRounds(await queueNames(links, call), (name) => read(links.to(name)))
 }
 
 async function queueNames(

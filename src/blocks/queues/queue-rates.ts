@@ -65,7 +65,7 @@ export async function changeRate(
   const inCode = rateInCode(status, scope)
   const meta = { [`rate/${scope}`]: textOf(rate), [`rate-in-code/${scope}`]: textOf(rate && inCode) }
   const limits = withRate(status.limits, scope, rate ?? inCode)
-  await link.run({ commands: [{ queue: link.queue, type: 'configure', limits, meta }] }, call)
+  await link.configure({ limits, meta }, call)
 }
 
 export async function resetRate(link: QueueLink, key: string | undefined, call: CallOptions): Promise<void> {
@@ -74,10 +74,7 @@ export async function resetRate(link: QueueLink, key: string | undefined, call: 
   if (rateIn((await link.status(call)).limits, scope) === undefined)
     throw refusal('not-found', `queue ${link.keys.name} has no rate limit for ${whose}`)
   if (key === undefined) return await link.holds.resetRate(call)
-  await link.run(
-    { commands: [{ queue: link.queue, type: 'configure', resetKey: keySegment('key', key) }] },
-    call,
-  )
+  await link.configure({ resetKey: keySegment('key', key) }, call)
 }
 
 function rateInCode({ limits, meta }: QueueStatus, scope: Scope): Rate | undefined {

@@ -84,6 +84,7 @@ type RepeatTimes = Pick<RepeatedJob, 'cron' | 'timeZone' | 'everyMs'>
 
 interface KnownRepeat {
   readonly kv: KeyValue
+  readonly header: RepeatHeader
   readonly times: CronTimes
   /** Infinity once its job is added, until the watch brings the next time. */
   nextMs: number
@@ -246,9 +247,7 @@ export class Repeats {
       this.#seen?.delete(key)
       if (kv === undefined) continue
       this.#seen?.set(key, kv)
-      const header = headerOf<RepeatHeader>(kv.value)
-      const times = timesOf(header)
-      this.#known.set(key, { kv, times, nextMs: times.next(header.lastMs) })
+      this.#known.set(key, repeatIn(kv))
     }
     if ((this.#seen?.size ?? 0) > this.#known.size) this.#restoring.request()
     this.#look()
@@ -309,13 +308,13 @@ export class Repeats {
 /** Commits the next due job with its time, unless the repeat has changed. */
 async function addOccurrence(
   link: QueueLink,
-  { kv, times }: Pick<KnownRepeat, 'kv' | 'times'>,
+  { kv, header, times }: KnownRepeat,
   nowMs: number,
   call?: CallOptions,
 ): Promise<void> {
   const { store, keys, queue } = link
   const { key, value, modRevision } = kv
-  const [header, data] = [headerOf<RepeatHeader>(value), bodyOf(value)]
+  const data = bodyOf(value)
   const { atMs, isSkipped } = dueOccurrence(times, header, header.lastMs, nowMs)
   const id = lastSegment(key) + encodeURIComponent(`@${atMs}`)
   const { job, then } = additionOf(
@@ -344,10 +343,9 @@ export async function addOverdue(link: QueueLink, key: ByteString, call: CallOpt
   for (let count = 0; count < maxOverdue; count++) {
     const [kv] = await readKeys(link.store, [key], call)
     if (kv === undefined) return
-    const header = headerOf<RepeatHeader>(kv.value)
-    const times = timesOf(header)
-    if (header.missed !== 'run-all' || times.next(header.lastMs) > nowMs) return
-    await addOccurrence(link, { kv, times }, nowMs, call)
+    const repeat = repeatIn(kv)
+    if (repeat.header.missed !== 'run-all' || repeat.nextMs > nowMs) return
+    await addOccurrence(link, repeat, nowMs, call)
   }
 }
 
@@ -357,10 +355,9 @@ export async function addDueRepeats(link: QueueLink, call: CallOptions): Promise
   const nowMs = link.world.clock.wallMs()
   let soonestMs = Infinity
   for (const kv of kvs) {
-    const header = headerOf<RepeatHeader>(kv.value)
-    const times = timesOf(header)
-    const leftMs = Math.max(0, times.next(header.lastMs) - nowMs)
-    if (leftMs === 0) await addOccurrence(link, { kv, times }, nowMs, call)
+    const repeat = repeatIn(kv)
+    const leftMs = Math.max(0, repeat.nextMs - nowMs)
+    if (leftMs === 0) await addOccurrence(link, repeat, nowMs, call)
     soonestMs = Math.min(soonestMs, leftMs)
   }
   return soonestMs
@@ -383,12 +380,15 @@ export async function listRepeats(
   options?: CallOptions,
 ): Promise<readonly RepeatedJob[]> {
   const { kvs } = await readWholeRange(store, keys.range('repeats'), options)
-  return kvs.map(({ key, value }) => {
-    const header = headerOf<RepeatHeader>(value)
-    const { cron, timeZone, everyMs, lastMs } = header
-    const id = nameOfSegment(lastSegment(key))
-    return { id, cron, timeZone, everyMs, nextAtMs: timesOf(header).next(lastMs) }
+  return kvs.map(repeatIn).map(({ kv, header: { cron, timeZone, everyMs }, nextMs }) => {
+    return { id: nameOfSegment(lastSegment(kv.key)), cron, timeZone, everyMs, nextAtMs: nextMs }
   })
+}
+
+function repeatIn(kv: KeyValue): KnownRepeat {
+  const header = headerOf<RepeatHeader>(kv.value)
+  const times = timesOf(header)
+  return { kv, header, times, nextMs: times.next(header.lastMs) }
 }
 
 export function timesOf({ cron, timeZone = 'UTC', everyMs = 0 }: RepeatTimes): CronTimes {

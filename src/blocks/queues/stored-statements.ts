@@ -8,7 +8,7 @@ import type { KeySpan } from '../../core/base/bytes.ts'
 import { recordIn } from '../../core/block/key-operations.ts'
 import { byCreation, readWholeRange } from '../../core/block/range-pages.ts'
 import { mergeStated, type SaferValues, type Statement } from '../../core/block/stated-options.ts'
-import type { QueueLimits, QueueStatus, Rate } from '../../core/contracts/job-store.ts'
+import type { QueueChange, QueueLimits, QueueStatus, Rate } from '../../core/contracts/job-store.ts'
 import type { CallOptions, KeyValue } from '../../core/contracts/store.ts'
 import { statedByOlderWorker } from './migrations/worker-settings.ts'
 import type { QueueKeys } from './queue-keys.ts'
@@ -101,22 +101,19 @@ export async function readStatements(link: QueueLink, call: CallOptions) {
   return { status, statements: statementsIn(link.keys, kvs) }
 }
 
-/** The command that gives the queue the stated limits, unless it has them. Of its other limits, `mayLift` go. */
+/** The change that gives the queue the stated limits, unless it has them. Of its other limits, `mayLift` go. */
 export function limitsChange(
-  { queue }: QueueLink,
   status: QueueStatus,
   stated: StatedSettings,
   mayLift: (name: string) => boolean = () => false,
-) {
+): QueueChange | undefined {
   const others = Object.entries(statedLimits(limitsInCode(status))).filter(([name]) => !mayLift(name))
   const { limits = {}, meta } = configuration(
     limitsFrom({ ...Object.fromEntries(others), ...stated }),
     status.meta,
   )
   const isRecorded = Object.entries(meta ?? {}).every(([name, text]) => (status.meta[name] ?? null) === text)
-  return isRecorded && isSame(limits, status.limits)
-    ? undefined
-    : ({ queue, type: 'configure', limits, meta } as const)
+  return isRecorded && isSame(limits, status.limits) ? undefined : { limits, meta }
 }
 
 function isSame(a: QueueLimits, b: QueueLimits): boolean {

@@ -53,17 +53,16 @@ export class WorkerSettings {
     const liftsAll = (): boolean => true
     this.#applying = member.chore(() => this.#apply(call))
     member.signal.addEventListener('abort', () => this.#endConflict(), { once: true })
-    if (this.#spent().length > 0 || limitsChange(link, status, this.stated, liftsAll) !== undefined)
+    if (this.#spent().length > 0 || limitsChange(status, this.stated, liftsAll) !== undefined)
       await this.#apply(call, liftsAll)
     // The command creates the queue.
-    else if (status.counts.waiting === 0)
-      await link.run({ commands: [{ queue: link.queue, type: 'configure' }] })
+    else if (status.counts.waiting === 0) await link.configure({})
   }
 
   look(member: Membership, status: QueueStatus): void {
     const isOldest = member.rank === 0
     const isDue = this.#withdrawn.size > 0 || (isOldest && this.#spent().length > 0)
-    if (isDue || limitsChange(this.#link, status, this.stated) !== undefined) this.#applying?.request()
+    if (isDue || limitsChange(status, this.stated) !== undefined) this.#applying?.request()
     if (!isOldest || this.#conflicts.length === 0) return this.#endConflict()
     const { store, world, keys } = this.#link
     const nowMs = world.clock.monotonicMs()
@@ -117,8 +116,8 @@ export class WorkerSettings {
     // The watch brings a later state in its turn.
     if (mayLift !== undefined) this.#take(statements)
     const lifted = [...this.#withdrawn].filter((name) => name !== ordering || !this.#keepsOrder(status))
-    const change = limitsChange(link, status, stated, mayLift ?? ((name) => lifted.includes(name)))
-    if (change !== undefined) await link.run({ commands: [change] })
+    const change = limitsChange(status, stated, mayLift ?? ((name) => lifted.includes(name)))
+    if (change !== undefined) await link.configure(change)
     for (const name of lifted) this.#withdrawn.delete(name)
   }
 

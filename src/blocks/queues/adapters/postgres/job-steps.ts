@@ -18,6 +18,7 @@ import { heldEndState } from '../plain-job.ts'
 import { limits } from '../../../../engines/postgres/server-settings.ts'
 import { type ClaimColumns, type JobJson, jobOf, jobsOfColumns } from './job-json.ts'
 import { jobKey, queueOfKey } from './sql/store-keys.ts'
+import { entriesOf } from '../../command-entries.ts'
 
 export const atomicJobsMax = 50_000
 export const jobsPerPart = 1_000
@@ -110,11 +111,6 @@ export class SentStep {
     })
     return { replies }
   }
-}
-
-function entriesOf(command: JobCommand): readonly (JobToAdd | JobChange)[] {
-  if (command.type === 'add') return command.jobs
-  return command.type === 'change' ? command.changes : []
 }
 
 const idsOf = (command: JobCommand): (string | undefined)[] => entriesOf(command).map(({ id }) => id)

@@ -6,6 +6,7 @@ import { ServerListener } from '../../../../engines/polling/server-listener.ts'
 import type { PostgresAccess } from '../../../../engines/postgres/open-postgres-store.ts'
 import type { JobCalls } from './job-calls.ts'
 import type { Address } from './sql/offers.ts'
+import { grouped } from '../../../../core/base/grouped.ts'
 
 const kinds = ['work', 'taken', 'events'] as const
 type Kind = (typeof kinds)[number]
@@ -154,11 +155,7 @@ export class QueueNotices {
 
   /** Returns whether a counter of work has moved. */
   #tellPolled(messages: readonly string[]): boolean {
-    const byQueue = new Map<string | undefined, string[]>()
-    for (const message of messages) {
-      const [queue] = message.split('/')
-      byQueue.set(queue, [...(byQueue.get(queue) ?? []), message])
-    }
+    const byQueue = grouped(messages, (message) => message.split('/')[0])
     let hasNewWork = false
     for (const hearer of this.#hearers)
       for (const message of byQueue.get(hearer.queue) ?? []) {

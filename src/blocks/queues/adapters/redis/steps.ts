@@ -1,6 +1,6 @@
 import { flattened } from '../../../../core/base/flattened.ts'
 import { type AlthingError, asAlthingError, refusal } from '../../../../core/contracts/errors.ts'
-import type { JobChange, JobCommand, JobStep, JobToAdd } from '../../../../core/contracts/job-store.ts'
+import type { JobChange, JobCommand, JobStep } from '../../../../core/contracts/job-store.ts'
 import { keysUnder, type ReserveShare, reserveShares } from '../../../../core/contracts/store-reserve.ts'
 import { storeLimits } from '../../../../core/contracts/store.ts'
 import type { Random } from '../../../../core/contracts/world.ts'
@@ -15,6 +15,7 @@ import { plainReplies } from './plain-call.ts'
 import type { RawStepReply } from './replies.ts'
 import { plainScript, runScript } from './scripts/run.ts'
 import { queueReserve } from '../../queue-reserve.ts'
+import { entriesOf } from '../../command-entries.ts'
 
 const unmovedKeys = keysUnder(queueReserve.unmoved)
 
@@ -99,21 +100,17 @@ function sentForm(command: JobCommand): object {
   return { ...command, limits: JSON.stringify(command.limits), meta }
 }
 
-function jobsOf(command: JobCommand): readonly (JobToAdd | JobChange)[] {
-  return command.type === 'add' ? command.jobs : command.type === 'change' ? command.changes : []
-}
-
 function assertFits({ commands, isAtomic, txn }: JobStep, json: string): void {
   // JSON has null for NaN and Infinity. A script would fail on it halfway, and is not undone.
   const field = json.includes('":null') ? /[{,]"(\w+)":null/.exec(json)?.[1] : undefined
   if (field !== undefined)
     throw refusal('invalid-argument', `${field} must not be null, NaN or infinite`, { field })
-  const count = commands.reduce((sum, command) => sum + jobsOf(command).length, 0)
+  const count = commands.reduce((sum, command) => sum + entriesOf(command).length, 0)
   if (count > atomicJobsMax && (isAtomic === true || txn !== undefined))
     throw tooLarge(`one atomic queue operation has ${count} jobs`, atomicJobsMax)
   const limit = storeLimits.valueBytesMax
   if (3 * json.length <= limit) return
-  for (const { body = '', note = '' } of commands.flatMap(jobsOf)) {
+  for (const { body = '', note = '' } of commands.flatMap(entriesOf)) {
     const bytes = Math.max(Buffer.byteLength(body), Buffer.byteLength(note))
     if (bytes > limit) throw tooLarge(`a job has ${bytes} bytes`, limit)
   }

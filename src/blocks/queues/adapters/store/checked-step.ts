@@ -12,6 +12,7 @@ import {
   storedStates,
 } from '../../../../core/contracts/job-store.ts'
 import { validateKeyRange, validateMutation } from '../../../../core/model/validate.ts'
+import { entriesOf } from '../../command-entries.ts'
 
 /** A step that is well formed, or an empty one with the reason for its refusal. */
 export interface CheckedStep extends JobStep {
@@ -69,7 +70,7 @@ function checkCommand(command: JobCommand): number {
     checkTime('holdMs', command.holdMs)
     checkInteger('lastNumber', command.lastNumber)
   }
-  const jobs = type === 'add' ? command.jobs : type === 'change' ? command.changes : []
+  const jobs = entriesOf(command)
   for (const job of jobs) checkJob(job, type === 'change')
   return jobs.length
 }

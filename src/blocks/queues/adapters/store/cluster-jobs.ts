@@ -3,13 +3,14 @@ import type { ClientParts } from '../../../../cluster/client/client-adapters.ts'
 import type { EndpointPool } from '../../../../cluster/client/endpoint-pool.ts'
 import { malformed } from '../../../../cluster/client/protocol.ts'
 import { randomId } from '../../../../core/block/names.ts'
-import { AlthingError, isAlthingError, withOutcome } from '../../../../core/contracts/errors.ts'
+import { type AlthingError, isAlthingError, withOutcome } from '../../../../core/contracts/errors.ts'
 import type { JobStep, JobStepReply, JobStore } from '../../../../core/contracts/job-store.ts'
 import type { CallOptions, Store } from '../../../../core/contracts/store.ts'
 import { bulkLimits } from '../../../../core/model/bulk-txn.ts'
 import { atomicJobsMax } from './checked-step.ts'
-import { jobMethod, receiptKeptMs, withError } from './receipts.ts'
+import { jobMethod, lostReply, receiptKeptMs, withError } from './receipts.ts'
 import { clientEvaluator, type Evaluator, StoreJobs } from './store-jobs.ts'
+import { entriesOf } from '../../command-entries.ts'
 
 type JobCall = [caller: string, sequence: number, isRepeat: boolean, steps: unknown, wallMs: number]
 
@@ -74,14 +75,7 @@ class LeaderEvaluator implements Evaluator {
       if (!isAlthingError(error)) throw error
       if (error.code !== 'incompatible-peer') throw body[2] ? withOutcome(error, 'unknown') : error
       if (!body[2]) return undefined
-      throw new AlthingError(
-        'unavailable',
-        'the reply to this queue call was lost; the call may have taken effect',
-        {
-          outcome: 'unknown',
-          cause: error,
-        },
-      )
+      throw lostReply(error)
     } finally {
       this.#idleCallers.push(caller)
     }
@@ -106,8 +100,7 @@ function bytesOf(steps: readonly JobStep[]): number {
     for (const each of txn?.then ?? []) bytes += each.key.length + (each.op === 'put' ? each.value.length : 0)
     for (const command of commands) {
       if (command.type === 'emit') bytes += sizeOf(command.event)
-      const jobs = command.type === 'add' ? command.jobs : command.type === 'change' ? command.changes : []
-      for (const { id, body, note, event } of jobs)
+      for (const { id, body, note, event } of entriesOf(command))
         bytes += 128 + sizeOf(id) + sizeOf(body) + sizeOf(note) + sizeOf(event)
     }
   }

@@ -13,6 +13,7 @@ import { prefixOf } from '../../model/layout.ts'
 import type { Backend, Effects, KeyView } from './backend.ts'
 import type { CheckedStep } from './checked-step.ts'
 import { ticketsIn, turnMax } from './remote-backend.ts'
+import { entriesOf } from '../../command-entries.ts'
 
 /** A queue batches writes of its own, and cannot know the operator's limits. Only a put into an inbox is the user's. */
 function isOfUser({ op, key }: Compare | Operation): boolean {
@@ -29,8 +30,7 @@ export function withinLimits(
     const { compare = [], then = [] } = step.txn ?? {}
     const singles = [...then]
     for (const command of step.commands) {
-      const jobs = command.type === 'add' ? command.jobs : command.type === 'change' ? command.changes : []
-      for (const { id = '', body = '', note = '' } of jobs)
+      for (const { id = '', body = '', note = '' } of entriesOf(command))
         for (const text of [body, note])
           singles.push({ op: 'put', key: `${prefixOf(command.queue)}job/${id}`, value: Buffer.from(text) })
     }

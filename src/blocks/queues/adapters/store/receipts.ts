@@ -46,11 +46,7 @@ export function progressIn(
   if (!(sequence >= stamp.sequence)) return undefined
   const json = text.slice(text.indexOf(' ') + 1)
   if (sequence > stamp.sequence || json === '') {
-    const error = new AlthingError(
-      'unavailable',
-      'the reply to this queue call was lost; the call may have taken effect',
-      { outcome: 'unknown' },
-    )
+    const error = lostReply()
     return { steps: steps.map(() => ({ refused: 'error', error })), commands: [], jobs: [] }
   }
   const kept = JSON.parse(json) as Progress
@@ -69,6 +65,11 @@ export function progressIn(
     commands: whole(kept.commands, kept.steps.length),
     jobs: withoutNull(kept.jobs),
   }
+}
+
+export function lostReply(cause?: unknown): AlthingError {
+  const message = 'the reply to this queue call was lost; the call may have taken effect'
+  return new AlthingError('unavailable', message, { outcome: 'unknown', cause })
 }
 
 /** Of a reply that has travelled as plain data. */
