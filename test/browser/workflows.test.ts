@@ -13,6 +13,7 @@ import { finish, modelOf, text } from '../../src/frameworks/ai/turn-scene.test-s
 import { effort } from '../levels/level.ts'
 import { removeScratchFolders, scratchFolder } from '../processes/support/scratch-folder.ts'
 import { TestBrowser } from './browser.test-support.ts'
+import type { KeySearch } from '../../src/blocks/workflows/adapters/keys/key-search.ts'
 
 let browser: TestBrowser
 
@@ -60,7 +61,7 @@ async function storeEndedRuns({ raw: store, world }: Althing, count: number): Pr
   const firsts = Array.from({ length: count / perCommit }, (_, i) => i * perCommit)
   await eachAtOnce(firsts.splice(0, 2_000 / perCommit), storeFrom, 100)
   // Workers index a store once it is no longer small. This one grows faster than they look.
-  await runs.search.sweep(world.clock.wallMs(), new AbortController().signal)
+  await (runs.search as KeySearch).sweep(world.clock.wallMs(), new AbortController().signal)
   await eachAtOnce(firsts, storeFrom, 100)
 }
 

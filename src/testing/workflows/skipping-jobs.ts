@@ -4,13 +4,14 @@ import { sweepRuns } from '../../blocks/workflows/adapters/keys/key-run-store.ts
 import type { KeyedJobs, Write } from '../../blocks/workflows/storage/keyed-jobs.ts'
 import { headIn } from '../../blocks/workflows/adapters/keys/paged-run.ts'
 import { keys } from '../../blocks/workflows/adapters/keys/run-keys.ts'
-import type {
-  DataHandler,
-  RepeatedStart,
-  RunJob,
-  Schedules,
-  TurnLimits,
-  Wake,
+import {
+  againMs,
+  type DataHandler,
+  type RepeatedStart,
+  type RunJob,
+  type Schedules,
+  type TurnLimits,
+  type Wake,
 } from '../../blocks/workflows/storage/run-jobs.ts'
 import { placeOf, type RunRecord } from '../../blocks/workflows/model/run-record.ts'
 import { type WorkflowStatus, statusOf } from '../../blocks/workflows/model/workflow-status.ts'
@@ -25,6 +26,7 @@ import { storedAnswers } from '../../blocks/transactions/idempotency.ts'
 import { SkippedRepeats } from './skipped-repeats.ts'
 import { SkippedTurns } from './skipped-turns.ts'
 import type { TestClock } from './test-clock.ts'
+import { decorated } from '../../core/base/decorated.ts'
 
 interface Job extends Wake {
   dueMs: number
@@ -50,7 +52,6 @@ export interface Crash {
 }
 
 const fencePrefix = '/althing/transactions/test-jobs/'
-const againMs = 500
 const skipsMax = 10_000
 const queuePollMs = 5
 
@@ -85,15 +86,9 @@ export class SkippingJobs implements KeyedJobs {
   #isClosed = false
 
   constructor(raw: Store, real: World, clock: TestClock, crash: Crash | undefined) {
-    const own: Partial<Store> = {
+    this.store = decorated(raw, {
       txn: (request, options) => this.#during(this.#commit(request, () => raw.txn(request, options))),
       range: (request, options) => this.#during(raw.range(request, options)),
-    }
-    this.store = new Proxy(raw, {
-      get(target, name) {
-        const value: unknown = Reflect.get(Object.hasOwn(own, name) ? own : target, name)
-        return typeof value === 'function' ? value.bind(target) : value
-      },
     })
     this.#raw = raw
     this.#real = real

@@ -5,6 +5,7 @@ import { inChunks } from '../../../core/messages/in-chunks.ts'
 import type { RunParts } from '../commits/run-parts.ts'
 import { hasEnded, placeOf } from '../model/run-record.ts'
 import type { RunHead } from '../storage/run-store.ts'
+import { anyTime } from '../storage/run-search.ts'
 
 /** The runs of one workflow that share a reason. */
 export interface Finding {
@@ -41,12 +42,7 @@ export class RunCheck {
   /** Of one name, or of all. Throws `timeout` if a function never comes to rest. */
   async check(name?: string): Promise<void> {
     const { search } = this.#parts.runs
-    const query = {
-      name,
-      state: 'open',
-      started: { fromMs: -Infinity, toMs: Infinity },
-      limit: pageSize,
-    } as const
+    const query = { name, state: 'open', started: anyTime, limit: pageSize } as const
     let cursor: string | undefined
     do {
       const page = await search.page({ ...query, cursor, matches: ({ kind }) => kind === 'saga' }, {})

@@ -4,7 +4,7 @@ import { isOfWorkflow, QueueKeys, queuesPrefix } from '../../queues/queue-keys.t
 import type { RunParts } from '../commits/run-parts.ts'
 import { queueOf } from '../model/run-record.ts'
 import { turnQueueOf } from '../storage/run-jobs.ts'
-import { countedStates, type RunCounts } from '../storage/run-search.ts'
+import { anyTime, countedStates, type RunCounts } from '../storage/run-search.ts'
 import { statusOf, type WorkflowStatus } from '../model/workflow-status.ts'
 import type { HandleParts } from './workflow.ts'
 import { storedNames } from '../../../core/messages/stored-names.ts'
@@ -57,7 +57,7 @@ export async function listDefinitions(parts: HandleParts, call: CallOptions): Pr
 }
 
 async function storedDefinitions({ runs }: RunParts, call: CallOptions): Promise<Stored[]> {
-  const any = { started: { fromMs: -Infinity, toMs: Infinity }, matches: () => true, limit: 1 }
+  const any = { started: anyTime, matches: () => true, limit: 1 }
   const withKind = async (counts: RunCounts): Promise<Stored> => {
     const [run] = (await runs.search.page({ ...any, name: counts.name }, call)).runs
     return { ...counts, kind: run && statusOf(run.path, run.record).kind }

@@ -60,7 +60,8 @@ export class WorkflowEngine {
     const jobs = testJobs ?? this.queues
     const hasLevels = 'additionsOf' in jobs && store.control?.runFormat !== undefined
     const leveled = hasLevels ? new LeveledRunStore(options, jobs as KeyedJobs & TableJobs) : undefined
-    const runs = tellingOfWakes(world, leveled ?? new KeyRunStore(options, jobs))
+    const stored = leveled ?? new KeyRunStore(options, jobs)
+    const runs = tellingOfWakes(world, stored)
     const ownTasks = leveled && !testJobs ? new HeldTasks(world, leveled.level, this.queues) : undefined
     this.level = leveled?.level
     const driver = new RunDriver({
@@ -75,7 +76,7 @@ export class WorkflowEngine {
       heldLock: (key, call) => readLock(store, key, call),
     })
     this.driver = driver
-    this.#sweeps = [runs, runs.search].map((each) => ({
+    this.#sweeps = [stored, stored.search].map((each) => ({
       sweep: (_, nowMs, signal) => each.sweep(nowMs, signal),
     }))
     owner.held.set(driver, () =>

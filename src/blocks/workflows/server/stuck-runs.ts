@@ -4,7 +4,7 @@ import { QueueKeys } from '../../queues/queue-keys.ts'
 import { placeOf, queuedJob, queueOf, type RunRecord } from '../model/run-record.ts'
 import { isInState, type SearchState } from '../model/run-states.ts'
 import { holdsTurn } from '../engine/turns.ts'
-import type { FoundRun, RunQuery, RunSearch } from '../storage/run-search.ts'
+import { anyTime, type FoundRun, type RunQuery, type RunSearch } from '../storage/run-search.ts'
 import { inRounds } from '../../../core/base/in-rounds.ts'
 
 /** Of each name. */
@@ -72,7 +72,7 @@ export class StuckRuns {
     isWanted: RunQuery['matches'] = () => true,
   ): Promise<readonly FoundRun[]> {
     const matches = (record: RunRecord): boolean => isInState(record, state) && isWanted(record)
-    const all = { ...query, state, matches, started: { fromMs: -Infinity, toMs: Infinity } }
+    const all = { ...query, state, matches, started: anyTime }
     return (await this.#search.page(all, { timeoutMs: this.#scrape.timeoutMs })).runs
   }
 

@@ -8,6 +8,8 @@ export interface FoundRun {
   readonly record: RunRecord
 }
 
+export const anyTime = { fromMs: -Infinity, toMs: Infinity }
+
 /** A checked search. */
 export interface RunQuery {
   readonly name?: string | undefined
@@ -85,6 +87,4 @@ export interface RunSearch {
   lastFailed(options: CallOptions): Promise<FoundRun[]>
   /** The values of the first receipts whose ids begin so. Some may be past their time. */
   receipts(prefix: string, limit: number, options?: CallOptions): Promise<object[]>
-  /** Background work on its indexes. Any number of processes may do it at once. */
-  sweep(nowMs: number, signal: AbortSignal): Promise<void>
 }

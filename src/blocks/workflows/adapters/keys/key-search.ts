@@ -88,6 +88,7 @@ export class KeySearch implements RunSearch {
     return (await this.#store.range(range, options)).kvs.map(recordIn<object>)
   }
 
+  /** Background work on the indexes. Any number of processes may do it at once. */
   async sweep(nowMs: number, signal: AbortSignal): Promise<void> {
     let state = await indexUpkeep.sweep(this.#store, nowMs, signal)
     for (let pages = 1; state === 'building' && pages < firstPagesMax; pages++)

@@ -1,7 +1,7 @@
 // Brings the lists into line with the records, after expiry and after writes that left their entries out.
 import { sortable } from '../../../../core/block/expiry.ts'
 import { deleteKey, isAbsent, putJson, readKeys } from '../../../../core/block/key-operations.ts'
-import { type Compare, limitsOf, type Store } from '../../../../core/contracts/store.ts'
+import { type Compare, type KeyValue, limitsOf, type Store } from '../../../../core/contracts/store.ts'
 import { inChunks } from '../../../../core/messages/in-chunks.ts'
 import type { FoundRun } from '../../storage/run-search.ts'
 import { isUnchanged, type KeyedHead, readHeads, readRuns } from './paged-run.ts'
@@ -33,9 +33,10 @@ export async function addMissing(
 /** Returns how many of these entries are right. */
 export async function removeStale(
   store: Store,
-  entries: readonly string[],
+  kvs: readonly KeyValue[],
   signal: AbortSignal,
 ): Promise<number> {
+  const entries = kvs.map(({ key }) => key)
   const paths = entries.map((key) => entryIn(key).path)
   const runs = await readRuns(store, paths, { signal })
   const stale = entries.flatMap((key, i): Removal[] => {

@@ -105,7 +105,8 @@ export const indexUpkeep = {
   },
 }
 
-async function countRecords(store: Store, signal: AbortSignal): Promise<number> {
+/** Counts the open and the ended runs. */
+export async function countRecords(store: Store, signal?: AbortSignal): Promise<number> {
   let records = 0
   for (const range of recordRanges)
     records += (await store.range({ ...range, countOnly: true }, { signal })).count
@@ -123,18 +124,13 @@ async function repairPage(
   for (const range of ranges.filter(({ end }) => from < end))
     for (let key = from > range.key ? from : range.key, more = true; more; ) {
       const page = await store.range({ key, end: range.end, limit: batchSize, skipCount: true }, { signal })
-      kept += await (range === listRange ? repairEntries : repairRecords)(store, page.kvs, signal)
+      kept += await (range === listRange ? removeStale : repairRecords)(store, page.kvs, signal)
       read += page.kvs.length
       more = page.more && page.kvs.length > 0
       key = more ? `${page.kvs.at(-1)?.key}\0` : range.end
       if (read >= pageSize) return { from: key, kept }
     }
   return { kept }
-}
-
-function repairEntries(store: Store, kvs: readonly KeyValue[], signal: AbortSignal): Promise<number> {
-  const entries = kvs.map(({ key }) => key)
-  return removeStale(store, entries, signal)
 }
 
 async function repairRecords(store: Store, kvs: readonly KeyValue[], signal: AbortSignal): Promise<number> {

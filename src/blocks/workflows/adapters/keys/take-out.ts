@@ -4,7 +4,7 @@ import { digestOf } from '../../../../core/block/digest.ts'
 import { deleteKey, recordIn, writtenAt } from '../../../../core/block/key-operations.ts'
 import { byCreation, readWholeRange } from '../../../../core/block/range-pages.ts'
 import { textFromBytes } from '../../../../core/base/bytes.ts'
-import type { Operation, Store } from '../../../../core/contracts/store.ts'
+import type { Store } from '../../../../core/contracts/store.ts'
 import { awaitsRepair, hasEnded } from '../../model/run-record.ts'
 import type { RunHead, StoredSignal } from '../../storage/run-store.ts'
 import type { MovedRun } from '../../storage/run-tables.ts'
@@ -59,16 +59,11 @@ const leftovers = [
 ]
 
 /** Call it once every run has moved. It deletes in small transactions, since each holds the store's lock. */
-export async function deleteLeftovers(store: Store, signal?: AbortSignal): Promise<void> {
+export async function deleteLeftovers(store: Store): Promise<void> {
   for (const range of leftovers.map(prefixRange))
     for (;;) {
-      const last = (
-        await store.range({ ...range, limit: 500, keysOnly: true, skipCount: true }, { signal })
-      ).kvs.at(-1)
+      const last = (await store.range({ ...range, limit: 500, keysOnly: true, skipCount: true })).kvs.at(-1)
       if (last === undefined) break
-      await store.txn(
-        { then: [{ op: 'delete', key: range.key, end: `${last.key}\0` } satisfies Operation] },
-        { signal },
-      )
+      await store.txn({ then: [{ op: 'delete', key: range.key, end: `${last.key}\0` }] })
     }
 }

@@ -74,6 +74,7 @@ export class LeveledSearch implements RunSearch {
     return (await this.#all((search) => search.receipts(prefix, limit, options))).flat().slice(0, limit)
   }
 
+  /** Only the keys have indexes that need this. */
   async sweep(nowMs: number, signal: AbortSignal): Promise<void> {
     if (this.#level.tables !== undefined) return
     await this.#level.keys.search

@@ -13,6 +13,7 @@ import { keys } from '../keys/run-keys.ts'
 import { deleteLeftovers, takeOut } from '../keys/take-out.ts'
 import { withRunLevel } from './run-level.ts'
 import { type LevelParts, runFormatOf } from '../../storage/run-tables.ts'
+import { countRecords } from '../keys/state-index.ts'
 
 interface RunKey {
   readonly key: string
@@ -40,18 +41,12 @@ export const runsToTables: FormatStep = {
         obstacle: async () => (await format.obstacle()) ?? (await format.harm()),
         rehearse: async () => (await format.rehearse()) === 'raised',
         findDamage: () => findDamage(parts),
-        count: () => countRunsInKeys(forSlowLink(parts.store)),
+        count: () => countRecords(forSlowLink(parts.store)),
         raise: async () => (await format.raise(false)) === 'raised',
         move: (report) => moveAllRuns(parts, report),
       }
     )
   },
-}
-
-export async function countRunsInKeys(store: Store): Promise<number> {
-  const count = async (prefix: string): Promise<number> =>
-    (await store.range({ ...prefixRange(prefix), countOnly: true })).count
-  return (await count(keys.open)) + (await count(keys.ended))
 }
 
 /**

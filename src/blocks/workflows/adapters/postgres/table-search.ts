@@ -204,11 +204,6 @@ export class TableSearch implements RunSearch {
     return bodies.map((body) => JSON.parse(body) as object)
   }
 
-  /** PostgreSQL keeps the indexes. */
-  sweep(): Promise<void> {
-    return Promise.resolve()
-  }
-
   #each(codes: readonly number[]): string {
     return `(${this.#names}) n, unnest('{${codes.join()}}'::smallint[]) s(code)`
   }
