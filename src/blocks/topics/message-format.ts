@@ -8,12 +8,14 @@ import { isTraced } from '../../core/contracts/tracing.ts'
 import { valueJson, parseSharedJson, valueDialects } from '../../core/contracts/values.ts'
 import type { World } from '../../core/contracts/world.ts'
 import { checkReceived, isInput } from '../../core/schemas/received-data.ts'
+import type { SchemaResult, StandardSchema } from '../../core/schemas/standard-schema.ts'
 import type { Codec } from '../../core/store/codecs.ts'
 import { currentTraceparent } from '../../core/messages/message.ts'
 import { acceptedData } from '../../core/messages/types/checked-data.ts'
 import { keyToBytes } from './binary-keys.ts'
 import { partitionOfKey } from './murmur2.ts'
 import { checkedPartition } from './positions.ts'
+import { reconversionOf } from './reconversion.ts'
 import type { NewTopicMessage, TopicOptions } from './topic-types.ts'
 
 /** A message that was checked and encoded. */
@@ -30,8 +32,19 @@ export function allSoon<T>(values: readonly Soon<T>[]): Soon<readonly T[]> {
   return values.some((value) => value instanceof Promise) ? Promise.all(values) : (values as readonly T[])
 }
 
-/** Marks the output of a schema that would change or refuse it, if a reader applied it again. */
+function after<T, Next>(value: Soon<T>, next: (value: T) => Soon<Next>): Soon<Next> {
+  return value instanceof Promise ? value.then(next) : next(value)
+}
+
+interface Reading<Data> {
+  readonly stored: unknown
+  readonly result: SchemaResult<Data>
+}
+
+/** Marks the output of a schema that would change it again: see `reconversion.ts`. */
 const convertedHeader = 'althing-converted'
+/** That header's value if the schema refuses its own output. */
+const refusedMark = '1'
 
 const loneSurrogate = /\p{Surrogate}/u
 
@@ -73,8 +86,7 @@ export class MessageFormat<Data> {
     if (message.data === undefined && compact === true) return this.forgetting(message)
     if (schema === undefined) return outgoing(message, this.#bytesOf(message.data))
     const result = schema['~standard'].validate(message.data)
-    if (result instanceof Promise) return result.then((late) => this.#checked(message, acceptedData(late)))
-    return this.#checked(message, acceptedData(result))
+    return after(result, (checked) => this.#checked(schema, message, acceptedData(checked)))
   }
 
   /** Encodes a tombstone: a record without a value. */
@@ -87,25 +99,31 @@ export class MessageFormat<Data> {
   /** Decodes a value. The result is wrapped, because the data itself may be a promise. */
   decode(value: Uint8Array | undefined, headers?: NewRecord['headers']): Soon<{ readonly data: Data }> {
     if (value === undefined) return { data: undefined as Data }
-    return this.#decodeWith(value, headers?.[convertedHeader] !== undefined, this.#codec, this.#withoutDates)
+    const { schema } = this.#options
+    if (schema === undefined) return { data: this.#codec.decode(value) }
+    const mark = headers?.[convertedHeader]
+    return after(this.#read(schema, value), ({ stored, result }) => {
+      if (result.issues !== undefined && mark === refusedMark)
+        return after(checkReceived(schema, this.#codec.decode(value), {}), (checked) => ({
+          data: acceptedData(checked),
+        }))
+      const data = acceptedData(result)
+      const again = mark === undefined ? undefined : reconversionOf(stored, data)
+      return { data: again !== undefined && again.mark === mark ? (again.restored as Data) : data }
+    })
   }
 
-  #decodeWith(
-    value: Uint8Array,
-    isConverted: boolean,
-    codec: Codec<unknown>,
-    fallback?: Codec<unknown>,
-  ): Soon<{ readonly data: Data }> {
-    const { schema } = this.#options
-    const data = codec.decode(value) as Data
-    const result =
-      schema && (isConverted ? checkReceived(schema, data, {}) : schema['~standard'].validate(data))
-    if (result === undefined) return { data }
-    const accept = (checked: Awaited<typeof result>): Soon<{ readonly data: Data }> =>
-      checked.issues !== undefined && fallback !== undefined
-        ? this.#decodeWith(value, isConverted, fallback)
-        : { data: acceptedData(checked) }
-    return result instanceof Promise ? result.then(accept) : accept(result)
+  /** Applies the schema to a stored value. If it refuses that, it gets the dates as text. */
+  #read(schema: StandardSchema<Data>, value: Uint8Array): Soon<Reading<Data>> {
+    const readWith = (codec: Codec<unknown>): Soon<Reading<Data>> => {
+      const stored = codec.decode(value)
+      return after(schema['~standard'].validate(stored), (result) => ({ stored, result }))
+    }
+    return after(readWith(this.#codec), (first) =>
+      first.result.issues === undefined || this.#withoutDates === undefined
+        ? first
+        : readWith(this.#withoutDates),
+    )
   }
 
   /** Chooses a message's partition, or returns `undefined` if any will do. Throws `invalid-argument`. */
@@ -121,21 +139,22 @@ export class MessageFormat<Data> {
     return checkedPartition("the partitioner's result", chosen, topic)
   }
 
-  #checked(message: NewTopicMessage<Data>, data: Data): Soon<Outgoing> {
+  #checked(schema: StandardSchema<Data>, message: NewTopicMessage<Data>, data: Data): Soon<Outgoing> {
     const bytes = this.#bytesOf(data)
-    const stored = (isKept: boolean): Outgoing => outgoing({ ...message, data }, bytes, !isKept)
-    const isKept = isInput(message.data, data) || this.#readsBack(bytes)
-    return isKept instanceof Promise ? isKept.then(stored) : stored(isKept)
+    const mark = isInput(message.data, data) ? undefined : this.#markOf(schema, bytes)
+    return after(mark, (known) => outgoing({ ...message, data }, bytes, known))
   }
 
-  /** Whether a reader with this schema gets the value that was stored. */
-  #readsBack(bytes: Uint8Array): Soon<boolean> {
-    const isSame = ({ data }: { readonly data: Data }): boolean => equalBytes(this.#bytesOf(data), bytes)
+  /** `undefined` if a reader with this schema gets the value that was stored. */
+  #markOf(schema: StandardSchema<Data>, bytes: Uint8Array): Soon<string | undefined> {
     try {
-      const read = this.decode(bytes)
-      return read instanceof Promise ? read.then(isSame).catch(() => false) : isSame(read)
+      const mark = after(this.#read(schema, bytes), ({ stored, result }) => {
+        const data = acceptedData(result)
+        return equalBytes(this.#bytesOf(data), bytes) ? undefined : reconversionOf(stored, data).mark
+      })
+      return mark instanceof Promise ? mark.catch(() => refusedMark) : mark
     } catch {
-      return false
+      return refusedMark
     }
   }
 
@@ -149,13 +168,13 @@ export class MessageFormat<Data> {
 export function outgoing(
   message: NewTopicMessage<unknown>,
   value: Uint8Array | undefined,
-  isConverted = false,
+  convertedMark?: string,
 ): Outgoing {
   const { key } = message
   if (key !== undefined && (typeof key !== 'string' || loneSurrogate.test(key)))
     throw invalidArgument('key', key, 'well-formed text')
   const given = headersOf(message)
-  const headers = isConverted ? { ...given, [convertedHeader]: '1' } : given
+  const headers = convertedMark === undefined ? given : { ...given, [convertedHeader]: convertedMark }
   const record = { key: key === undefined ? undefined : keyToBytes(key), value, headers }
   const bytes = recordBytes(record)
   if (bytes <= logLimits.batchBytesMax) return { record, bytes, message }

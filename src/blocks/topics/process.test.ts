@@ -258,6 +258,30 @@ test.each([
   }),
 )
 
+test("a reader's defaults, conversions and omissions apply to a converted message", () =>
+  withTopics(async (topics) => {
+    const amount = z.number().transform((euros) => euros * 100)
+    const published = z.object({ amount, day: z.string(), email: z.string() })
+    await topics.open('t', { schema: published }).publish({ amount: 1, day: '2030-01-01', email: 'a@b.test' })
+    const read = (schema: z.ZodType) => dataOf(topics.open('t', { schema }))
+    const vat = z.number().default(0.2)
+    expect(await read(z.object({ amount: z.number(), vat, day: z.coerce.date() }))).toEqual([
+      { amount: 100, vat: 0.2, day: new Date('2030-01-01') },
+    ])
+    expect(await read(z.object({ amount, vat }))).toEqual([{ amount: 100, vat: 0.2 }])
+    expect(await read(z.object({ amount: z.number().transform((cents) => cents / 100) }))).toEqual([
+      { amount: 1 },
+    ])
+  }))
+
+test('a schema that refuses its own output gets the stored value, and another schema applies', () =>
+  withTopics(async (topics) => {
+    const topic = topics.open<unknown>('t', { schema: z.string().transform(Number) })
+    await topic.publish('7')
+    const doubled = topics.open('t', { schema: z.number().transform((count) => 2 * count) })
+    expect([await dataOf(topic), await dataOf(doubled)]).toEqual([[7], [14]])
+  }))
+
 test('a schema whose result is stored as its input still converts for each reader', () =>
   withTopics(async (topics) => {
     const topic = topics.open<unknown>('t', { schema: z.string().transform((text) => new URL(text)) })
@@ -269,7 +293,7 @@ test('reads a stored count of crashes, and a stored converted message', () =>
   withTopics(async (topics, { store, world }) => {
     const topic = topics.open('t', { schema: z.number().transform((euros) => euros * 100) })
     await topic.publish(1)
-    const record = { value: Buffer.from('200'), headers: { 'althing-converted': '1' } }
+    const record = { value: Buffer.from('200'), headers: { 'althing-converted': '8265d19eb420ec6d' } }
     await (await store.openLog?.())?.append({ topic: 't', partition: 0 }, { records: [record] })
     const value = Buffer.from('{"offset":0,"begun":{"offset":0,"count":5}}')
     await store.txn({ then: [{ op: 'put', key: '/althing/topics/t/groups/g/offsets/0', value }] })

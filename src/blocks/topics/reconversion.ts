@@ -1,0 +1,36 @@
+// A publisher stores what its schema returns, and a reader applies its own schema to that. Whether the two share a
+// conversion, as from euros to cents, shows in what they do: the reader would make the same changes a second time.
+import { isDeepStrictEqual } from 'node:util'
+import { isPlainObject } from '../../core/base/any-realm.ts'
+import { exactJson } from '../../core/base/exact-json.ts'
+import { digestOf } from '../../core/block/digest.ts'
+
+export interface Reconversion {
+  /** Identifies the values that the schema has replaced. Fields that it has added or dropped do not count. */
+  readonly mark: string
+  /** The schema's result, with the stored values back in those places. */
+  readonly restored: unknown
+}
+
+export function reconversionOf(stored: unknown, result: unknown): Reconversion {
+  const changes: string[] = []
+  const restore = (before: unknown, after: unknown, place: string): unknown => {
+    if (Array.isArray(before) && Array.isArray(after) && before.length === after.length)
+      return after.map((item, index) => restore(before[index], item, `${place}/${index}`))
+    if (isRecord(before) && isRecord(after)) {
+      const fields = Object.entries(after).map(([name, value]) => [
+        name,
+        Object.hasOwn(before, name) ? restore(before[name], value, `${place}/${name}`) : value,
+      ])
+      return Object.fromEntries(fields)
+    }
+    if (!isDeepStrictEqual(before, after)) changes.push(`${place} ${exactJson(after, 'lossless+dates')}`)
+    return before
+  }
+  const restored = restore(stored, result, '')
+  return { mark: digestOf(changes.sort()).slice(0, 16), restored }
+}
+
+function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === 'object' && value !== null && isPlainObject(value)
+}
