@@ -3,8 +3,7 @@ import { isDate } from '../../core/base/any-realm.ts'
 type State = Readonly<Record<string, unknown>>
 
 /**
- * A frozen `Date` can still be changed. So each state field has dates of its own, and a change that was not passed to
- * `set` is undone before the next method.
+ * A frozen `Date` can still be changed. So a change that was not passed to `set` is undone before the next method.
  */
 export class StateDates {
   /** The stored time of each date, by the field's value. A type without dates has none, and pays nothing. */
@@ -20,6 +19,19 @@ export class StateDates {
     })
     if (times.size > 0) (this.#times ??= new WeakMap()).set(copy as object, times)
     return copy
+  }
+
+  /** Takes a value that a method sets. Its parts keep their identity, unless it was set before with other times. */
+  keep<T>(value: T): T {
+    const known = this.#times?.get(value as object)
+    if (known !== undefined) return hasChanged(known) ? this.own(value) : value
+    const times = new Map<Date, number>()
+    withDates(value, (date) => {
+      times.set(date, date.getTime())
+      return date
+    })
+    if (times.size > 0) (this.#times ??= new WeakMap()).set(value as object, times)
+    return value
   }
 
   asStored(state: State): State {

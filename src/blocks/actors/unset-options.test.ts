@@ -168,3 +168,24 @@ test('a local call shares neither its input nor a result that can change', () =>
       expect([await handle.call(id, 'seen'), await handle.call(id, 'count')]).toEqual([[1, 2], 1])
     }
   }))
+
+test('items with dates keep their identity within a method', () =>
+  simulate(async (app) => {
+    const lists = new ActorService(app).open('lists', {
+      state: { items: [] as { at: Date }[] },
+      methods: {
+        run(self) {
+          const items = [1, 2, 3].map((ms) => ({ at: new Date(ms) }))
+          self.set('items', items)
+          for (const item of items.slice(1))
+            self.set(
+              'items',
+              self.state.items.filter((each) => each !== item),
+            )
+          return self.state.items
+        },
+      },
+    })
+    await lists.host()
+    expect(await lists.call('a', 'run')).toEqual([{ at: new Date(1) }])
+  }))

@@ -144,7 +144,7 @@ export class Turn implements ActorContext<AnyState, unknown> {
     const state = { ...this.#state }
     // Only a text with a tab can hold a date.
     state[part] =
-      json === undefined ? dates.own(defaults[part]) : json.includes('\t') ? dates.own(value) : value
+      json === undefined ? dates.own(defaults[part]) : json.includes('\t') ? dates.keep(value) : value
     this.#state = Object.freeze(state)
   }
 
