@@ -362,7 +362,7 @@ const messages: Record<string, Case> = {
     expect(await seen()).toEqual([undefined, true])
   },
   async 'a failed run keeps its unread signals and late requests, and its replacement has none'(f) {
-    const unread = ['b', 'a'].map((id) => [id, { signal: 'go', value: '1' }])
+    const unread = ['b', 'a'].map((id) => [id, { signal: 'go', value: '1', isInput: true }])
     await f.end(await f.start(), failed, { unread })
     const run = await f.read()
     for (const id of ['z', 'y'])
@@ -377,6 +377,7 @@ const messages: Record<string, Case> = {
     expect([run.record.hasKeptSignals, await f.unread()]).toEqual([true, []])
     for (let i = 0; i < 2; i++) await f.runs.restoreSignals(run)
     await f.commit({ do: 'replace', run, record: f.record() })
+    expect(await f.runs.inbox(path).read(0, () => false)).toMatchObject(unread)
     expect([await f.unread(), await notes(await f.read())]).toEqual([
       ['b', 'a'],
       [[], false],

@@ -12,13 +12,14 @@ import { rareStatesOf } from '../../model/run-states.ts'
 import { keys } from '../keys/run-keys.ts'
 import { outputWake, ownerMark, ownerNotice, parkedNotice } from '../../storage/owner-writes.ts'
 import type { Wake } from '../../storage/run-jobs.ts'
-import type {
-  EndRun,
-  RunChange,
-  RunCommit,
-  RunCondition,
-  SaveRun,
-  StoredRun,
+import {
+  contentOf,
+  type EndRun,
+  type RunChange,
+  type RunCommit,
+  type RunCondition,
+  type SaveRun,
+  type StoredRun,
 } from '../../storage/run-store.ts'
 import { holderOf, type MovedRun, type TableJobs } from '../../storage/run-tables.ts'
 import type { SentCommit } from './run-calls.ts'
@@ -302,8 +303,8 @@ export class TableCommit {
     this.#write(run, ended, anyChange, storable(world.clock.wallMs() + ended.keepMs))
     if (inbox !== 'empty')
       this.#change(path, 0, { do: 'clear', kind: inbox === 'clear' ? kinds.queued : kinds.named })
-    for (const [id, { signal, value }] of unread)
-      this.#send(path, kinds.kept, id || `signal-${digestOf(signal).slice(0, 32)}`, { signal, value })
+    for (const [id, entry] of unread)
+      this.#send(path, kinds.kept, id || `signal-${digestOf(entry.signal).slice(0, 32)}`, contentOf(entry))
     const notice = ownerNotice(this.#parts, change, ended)
     this.withKeys(notice.compare, [...notice.then, ...outputWake(world, jobs, path, ended)])
   }
