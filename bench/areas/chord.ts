@@ -1,5 +1,5 @@
 import { createChordHash } from '../../src/protocols/chord/identifiers.ts'
-import { loadFigures, lookupFigures } from '../../src/testing/machines/chord-figures.ts'
+import { loadFigures, lookupFigures } from '../../src/testing/machines/chord-figures.test-support.ts'
 import { type AreaResult, formatNumber, formatTable } from '../report.ts'
 import { rounded } from '../statistics.ts'
 import { ownResult } from './ours-only.ts'

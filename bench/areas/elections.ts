@@ -3,7 +3,7 @@ import {
   type ElectionCost,
   raftCost,
   ringCost,
-} from '../../src/testing/machines/election-costs.ts'
+} from '../../src/testing/machines/election-costs.test-support.ts'
 import {
   electorAlgorithms,
   type ElectorAlgorithm,

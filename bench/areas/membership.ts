@@ -6,7 +6,7 @@ import {
   measureWrongFailures,
   type SlowMembers,
   type WrongFailures,
-} from '../../src/testing/swim-simulation/measure.ts'
+} from '../../src/testing/swim-simulation/measure.test-support.ts'
 import { type AreaResult, formatNumber, formatTable } from '../report.ts'
 import { rounded } from '../statistics.ts'
 import { ownResult } from './ours-only.ts'

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, test } from 'vitest'
 import { effort } from '../../../test/levels/level.ts'
 import { bytesFromText } from '../../core/base/bytes.ts'
-import { loadFigures, lookupFigures } from '../../testing/machines/chord-figures.ts'
+import { loadFigures, lookupFigures } from '../../testing/machines/chord-figures.test-support.ts'
 import { ChordRing, isIdeal, peer } from '../../testing/machines/chord-ring.ts'
 import { simulateChord } from '../../testing/machines/simulate-chord.ts'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { effort } from '../../../test/levels/level.ts'
 import { ElectionCluster } from '../../testing/machines/election-cluster.ts'
-import { bullyCost, raftCost, ringCost } from '../../testing/machines/election-costs.ts'
+import { bullyCost, raftCost, ringCost } from '../../testing/machines/election-costs.test-support.ts'
 import { electionFaults, simulateElection } from '../../testing/machines/simulate-election.ts'
 import { SeededRandom } from '../../testing/world/seeded-random.ts'
 import { Bully } from './bully.ts'

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { consensusProtocols } from '../../protocols/consensus.ts'
-import { measureDecision } from './decision-costs.ts'
+import { measureDecision } from './decision-costs.test-support.ts'
 
 const page = readFileSync(new URL('../../../docs/internals/consensus.md', import.meta.url), 'utf8')
 const row = (...cells: unknown[]) => `| ${cells.join(' | ')} |`

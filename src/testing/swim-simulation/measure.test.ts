@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { Refinements } from '../../protocols/membership/types.ts'
-import { measureDetection, measureWrongFailures, type SlowMembers } from './measure.ts'
+import { measureDetection, measureWrongFailures, type SlowMembers } from './measure.test-support.ts'
 
 const none: Refinements = { localHealth: false, dynamicSuspicion: false, buddy: false, stallAware: false }
 const lifeguard: Refinements = { ...none, localHealth: true, dynamicSuspicion: true, buddy: true }
